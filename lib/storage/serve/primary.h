@@ -73,12 +73,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   const SetUpkeep& upkeep() const { return *upkeep_; }
 
  private:
-  friend upkeep::SetWork;
-  friend upkeep::Orders;
-  friend upkeep::Joiner;
-  friend upkeep::Merger;
-  friend upkeep::Sweeper;
-  friend upkeep::Trimmer;
+  friend class Leadership;
   using Write = OrderedWrite;
   enum class Phase : uint8_t { collecting, equalizing, asking, active, stopped };
   using Begin = Copy::Begin;

@@ -15,15 +15,6 @@ struct LostBlock;
 struct StoredBlock;
 }  // namespace sp::store
 
-namespace sp::upkeep {
-class SetWork;
-class Orders;
-class Joiner;
-class Merger;
-class Sweeper;
-class Trimmer;
-}  // namespace sp::upkeep
-
 namespace sp::serve {
 
 class Primary;

@@ -11,7 +11,7 @@ namespace sp::upkeep {
 
 class Ghosts {
  public:
-  explicit Ghosts(Primary& primary)
+  explicit Ghosts(Leadership primary)
       : sweeper_(primary), merger_(primary, sweeper_), trimmer_(primary, merger_) {}
 
   // While the primary may decide, and everything of earlier epochs is decided.

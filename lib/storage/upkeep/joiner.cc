@@ -19,13 +19,13 @@ constexpr io::Duration reserve_pause = std::chrono::seconds(1);
 constexpr int object_patience = 10;  // times limits::copy_timeout; these are large
 }  // namespace
 
-Joiner::Joiner(Primary& primary, DiskId disk) : primary_(primary), disk_(disk) {}
+Joiner::Joiner(Leadership primary, DiskId disk) : primary_(primary), disk_(disk) {}
 Joiner::~Joiner() { leave(); }
 
 Joiner* Joiner::find(const std::weak_ptr<Primary>& weak, DiskId disk, uint32_t round,
                      std::shared_ptr<Primary>& keep) {
   keep = weak.lock();
-  if (!keep || keep->phase_ != Primary::Phase::active) return nullptr;
+  if (!keep || !Leadership(*keep).is_active()) return nullptr;
   for (auto& joiner : SetWork::of(*keep).joiners_) {
     if (joiner->disk_ == disk && joiner->round_ == round) return joiner.get();
   }
@@ -33,7 +33,7 @@ Joiner* Joiner::find(const std::weak_ptr<Primary>& weak, DiskId disk, uint32_t r
 }
 
 void Joiner::tick() {
-  const io::Instant now = primary_.context_.now();
+  const io::Instant now = primary_.context().now();
   if (step_ == Step::resting && now >= next_) begin();
   resume_parked();
   if (stands_still()) fail("does not answer");
@@ -43,22 +43,22 @@ void Joiner::tick() {
 MovePace& Joiner::pace() const { return SetWork::of(primary_).member_.pace().moves; }
 
 bool Joiner::lacks_copies() const {
-  const auto& groups = primary_.context_.map().groups;
+  const auto& groups = primary_.context().map().groups;
   const auto group = groups.find(primary_.set().group);
-  return group == groups.end() || primary_.row_.acting.size() < group->second.copies;
+  return group == groups.end() || primary_.row().acting.size() < group->second.copies;
 }
 
 // The writes of the set wait, or it is down to its last copy.
 bool Joiner::is_urgent() const {
-  const size_t acting = primary_.row_.acting.size();
-  return acting < primary_.min_copies_ || (acting == 1 && lacks_copies());
+  const size_t acting = primary_.row().acting.size();
+  return acting < primary_.min_copies() || (acting == 1 && lacks_copies());
 }
 
 // A full disk stops the writes of all its sets. That is worth it only for an urgent copy, or for a
 // missing one whose primary is as full.
 uint64_t Joiner::blocks_used_max() const {
-  const Context& context = primary_.context_;
-  const store::Space own = primary_.disk_.store->space();
+  const Context& context = primary_.context();
+  const store::Space own = primary_.disk().store->space();
   const auto disk = context.map().disks.find(disk_);
   if (is_urgent() ||
       (lacks_copies() &&
@@ -75,7 +75,7 @@ bool Joiner::is_move() const {
 
 void Joiner::resume_parked() {
   if (parked_.empty()) return;
-  moved_ = primary_.context_.now();  // it is not the copy that is waited for
+  moved_ = primary_.context().now();  // it is not the copy that is waited for
   const uint32_t round = round_;
   for (auto& chunk : std::exchange(parked_, {}))
     if (round == round_) read_chunk(std::move(chunk));
@@ -85,14 +85,14 @@ void Joiner::resume_parked() {
 // for, and from draining on the writes of the set. (In the map it acts once it is promoted, and is
 // evicted.)
 bool Joiner::stands_still() const {
-  const io::Duration waited = primary_.context_.now() - moved_;
+  const io::Duration waited = primary_.context().now() - moved_;
   switch (step_) {
     case Step::beginning:
     case Step::draining:
     case Step::finishing: return waited >= limits::copy_timeout;
     case Step::sending: return waited >= limits::copy_timeout * object_patience;
     case Step::checking:
-      return primary_.context_.now() - check_->last_progress() >=
+      return primary_.context().now() - check_->last_progress() >=
              limits::copy_timeout * object_patience;
     case Step::resting:
     case Step::promoting:
@@ -106,7 +106,7 @@ bool Joiner::stands_still() const {
 void Joiner::next_round() { round_ = ++SetWork::of(primary_).joiner_round_last_; }
 
 void Joiner::leave() {
-  if (holds_place_) --primary_.context_.recoveries;
+  if (holds_place_) --primary_.context().recoveries;
   holds_place_ = false;
   move_place_.reset();
   parked_.clear();
@@ -116,9 +116,9 @@ void Joiner::leave() {
 void Joiner::stop() {
   leave();
   next_round();
-  if (step_ == Step::promoting) --primary_.open_commands_;
-  if (Copy* copy = primary_.copies_.find(disk_);
-      copy != nullptr && step_ != Step::stopped && primary_.phase_ != Primary::Phase::stopped)
+  read_hold_.reset();
+  if (Copy* copy = primary_.find_copy(disk_);
+      copy != nullptr && step_ != Step::stopped && !primary_.is_stopped())
     primary_.remove_copy(*copy);
   step_ = Step::stopped;
 }
@@ -126,20 +126,20 @@ void Joiner::stop() {
 void Joiner::fail(const std::string& why) {
   if (step_ == Step::resting || step_ == Step::stopped) return;
   SP_ASSERT(step_ != Step::promoting);
-  primary_.context_.host.log.info("recovery of a copy begins again",
-                                  {{"set", primary_.set().index}, {"disk", disk_}, {"why", why}});
+  primary_.context().host.log.info("recovery of a copy begins again",
+                                   {{"set", primary_.set().index}, {"disk", disk_}, {"why", why}});
   SP_PROBE(serve_recovery_begins_again);
   leave();
   next_round();
-  if (Copy* copy = primary_.copies_.find(disk_)) primary_.remove_copy(*copy);
+  if (Copy* copy = primary_.find_copy(disk_)) primary_.remove_copy(*copy);
   step_ = Step::resting;
   pause_ = std::clamp(pause_ * 2, pause_min, pause_max);
-  next_ = primary_.context_.now() + pause_;
-  primary_.advance();  // what waited for this copy waits no more
+  next_ = primary_.context().now() + pause_;
+  primary_.decide_what_is_durable();  // what waited for this copy waits no more
 }
 
 void Joiner::begin() {
-  Context& context = primary_.context_;
+  Context& context = primary_.context();
   // A rebuild does not wait for the places of moves, which are slow on purpose.
   const bool moves = is_move();
   const uint32_t taken = context.recoveries - (moves ? 0 : pace().places_taken());
@@ -168,12 +168,12 @@ void Joiner::begin() {
 void Joiner::ask_undecided() {
   if (!can_inspect_ || is_in_base() || SP_PLANTED_BUG(serve_drops_last_intact_record))
     return ask_age();
-  inspect(primary_.context_, disk_, primary_.set(), wire::Inspection::summary, {},
-          [weak = primary_.weak_from_this(), disk = disk_,
+  inspect(primary_.context(), disk_, primary_.set(), wire::Inspection::summary, {},
+          [weak = primary_.weak(), disk = disk_,
            round = round_](const Result<wire::InspectCopyReply>& reply) {
             SP_JOINER_OR_RETURN(joiner);
             if (!reply.ok()) return joiner->fail(reply.error().message());
-            joiner->moved_ = joiner->primary_.context_.now();
+            joiner->moved_ = joiner->primary_.context().now();
             if (reply->undecided.empty()) return joiner->ask_age();
             joiner->start_check(reply->undecided, &Joiner::ask_age);
           });
@@ -183,21 +183,21 @@ wire::BeginEpoch Joiner::begin_request() const {
   wire::BeginEpoch request;
   request.set = primary_.set();
   request.disk = disk_;
-  request.uuid = primary_.context_.place(disk_).uuid;
-  primary_.context_.describe_set(request);
+  request.uuid = primary_.context().place(disk_).uuid;
+  primary_.context().describe_set(request);
   return request;
 }
 
-bool Joiner::is_in_base() const { return std::ranges::count(primary_.row_.base, disk_) != 0; }
+bool Joiner::is_in_base() const { return std::ranges::count(primary_.row().base, disk_) != 0; }
 
 // A copy from before a loss clears itself when it begins our epoch. So it is first asked to begin
 // epoch 0, which every copy refuses with the number of its own.
 void Joiner::ask_age() {
-  Context& context = primary_.context_;
+  Context& context = primary_.context();
   const wire::BeginEpoch request = begin_request();
   if (request.lost_epoch == 0 || is_in_base()) return ask_begin(false);
   begin_epoch(context, context.place(disk_), request,
-              [weak = primary_.weak_from_this(), disk = disk_, round = round_,
+              [weak = primary_.weak(), disk = disk_, round = round_,
                lost_epoch = request.lost_epoch](Result<wire::BeginEpochReply> reply) {
                 SP_JOINER_OR_RETURN(joiner);
                 if (!reply.ok()) return joiner->fail(reply.error().message());
@@ -210,7 +210,7 @@ void Joiner::ask_age() {
 // If the only complete copy fails during a refill, an old copy is better than none. A refill that
 // keeps failing is not waited for.
 bool Joiner::is_reserve() const {
-  return primary_.row_.acting.size() == 1 &&
+  return primary_.row().acting.size() == 1 &&
          std::ranges::any_of(SetWork::of(primary_).joiners_, [this](const auto& other) {
            return other.get() != this && other->replaces_old_copy_ && other->pause_ < pause_max;
          });
@@ -223,11 +223,11 @@ void Joiner::check_source(bool clear) {
   if (!replaces_old_copy_) {
     leave();
     step_ = Step::resting;
-    next_ = primary_.context_.now() + reserve_pause;
+    next_ = primary_.context().now() + reserve_pause;
     return;
   }
   SP_PROBE(serve_source_checked);
-  primary_.context_.host.log.info(
+  primary_.context().host.log.info(
       "set is verified before an old copy is cleared",
       {{"group", primary_.set().group}, {"set", primary_.set().index}, {"disk", disk_}});
   start_check({}, [clear](Joiner& joiner) { joiner.ask_begin(clear); });
@@ -236,33 +236,33 @@ void Joiner::check_source(bool clear) {
 void Joiner::start_check(const std::vector<wire::CopyRecord>& only,
                          std::function<void(Joiner&)> then) {
   step_ = Step::checking;
-  auto checked = [weak = primary_.weak_from_this(), disk = disk_, round = round_,
+  auto checked = [weak = primary_.weak(), disk = disk_, round = round_,
                   then = std::move(then)](const Status& status) {
     SP_JOINER_OR_RETURN(joiner);
     if (!status.ok()) return joiner->fail(status.error().message());
     if (joiner->source_failed()) return;
     joiner->check_.reset();
     joiner->step_ = Step::beginning;
-    joiner->moved_ = joiner->primary_.context_.now();
+    joiner->moved_ = joiner->primary_.context().now();
     then(*joiner);
   };
-  check_ = std::make_shared<SourceCheck>(primary_.context_, primary_.disk_, primary_.set(), disk_,
+  check_ = std::make_shared<SourceCheck>(primary_.context(), primary_.disk(), primary_.set(), disk_,
                                          std::move(checked));
   if (!only.empty()) check_->limit_to(only);
   check_->start();
 }
 
 void Joiner::ask_begin(bool clear) {
-  Context& context = primary_.context_;
+  Context& context = primary_.context();
   wire::BeginEpoch request = begin_request();
   request.epoch = primary_.epoch();
-  request.revision = promote_revision_ = primary_.row_.revision;
+  request.revision = promote_revision_ = primary_.row().revision;
   // In base it is complete, and may hold records that nobody else has: nothing is dropped, and it
   // is not sent anything.
   request.recovering = !is_in_base();
   request.create = clear;
   begin_epoch(context, context.place(disk_), request,
-              [weak = primary_.weak_from_this(), disk = disk_, round = round_,
+              [weak = primary_.weak(), disk = disk_, round = round_,
                recovering = request.recovering, clear](Result<wire::BeginEpochReply> reply) {
                 SP_JOINER_OR_RETURN(joiner);
                 if (reply.ok() && !recovering && joiner->has_lost(*reply))
@@ -280,9 +280,9 @@ void Joiner::ask_begin(bool clear) {
 bool Joiner::has_lost(const wire::BeginEpochReply& reply) const {
   if (!reply.ok) return reply.lost;
   wire::BeginEpochReply ours;
-  for (const auto& [operation, version] : primary_.disk_.store->operations(primary_.set()))
+  for (const auto& [operation, version] : primary_.disk().store->operations(primary_.set()))
     ours.operations.push_back({{}, operation.number, version});
-  return !vouches_for(reply, newest_known(ours, primary_.decided_to_));
+  return !vouches_for(reply, newest_known(ours, primary_.decided_to()));
 }
 
 // It is out of base by the row that follows, and recovers then.
@@ -293,13 +293,13 @@ void Joiner::tell_lost() {
   command.epoch = primary_.epoch();
   command.disk = disk_;
   command.lost = true;
-  primary_.context_.member.command(command, [](Result<uint64_t>) {});
+  primary_.context().member.command(command, [](Result<uint64_t>) {});
   fail("it has lost what it acknowledged");
 }
 
 // For clients. Only the server of another disk says in its reply how much room there is.
 bool Joiner::is_full(const wire::BeginEpochReply& reply) const {
-  Context& context = primary_.context_;
+  Context& context = primary_.context();
   const LocalDisk* const local = context.place(disk_).local;
   return local != nullptr ? context.room_on(*local).free == 0
                           : reply.blocks_free <= context.kept_for_holes(disk_);
@@ -308,14 +308,14 @@ bool Joiner::is_full(const wire::BeginEpochReply& reply) const {
 void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   if (!reply.ok()) return fail(reply.error().message());
   if (!reply->ok) {
-    if (reply->epoch > primary_.epoch()) primary_.superseded_ = true;
+    if (reply->epoch > primary_.epoch()) primary_.note_newer_epoch();
     return fail(reply->text);
   }
   // A copy that had left the set may hold blocks whose discards nobody remembers any more.
-  const auto own = primary_.disk_.store->set_record(primary_.set());
+  const auto own = primary_.disk().store->set_record(primary_.set());
   const bool too_old = !cleared && own && reply->complete_to < own->complete_to &&
                        !SP_PLANTED_BUG(serve_completes_from_any_age);
-  must_clear_ = too_old && (must_clear_ || reply->decided_to > primary_.decided_to_);
+  must_clear_ = too_old && (must_clear_ || reply->decided_to > primary_.decided_to());
   compares_all_ = too_old && can_inspect_ && !must_clear_;
   if (compares_all_) SP_PROBE(serve_copy_compared_in_full);
   if (too_old && !compares_all_) {
@@ -327,20 +327,20 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   // Never two in a row, however long the wait for a place was.
   const bool has_failed = pause_ != io::Duration::zero() && !is_freeing_;
   is_freeing_ = has_failed && !cleared && (is_full(*reply) || refused_) &&
-                primary_.context_.now() >= frees_next_;
-  Copy* const copy = is_freeing_ ? nullptr : primary_.copies_.add(disk_, false);
+                primary_.context().now() >= frees_next_;
+  Copy* const copy = is_freeing_ ? nullptr : primary_.add_copy(disk_);
   if (copy == nullptr && !is_freeing_) return fail("too many copies of the set");
-  primary_.context_.note_space(disk_, *reply);
+  primary_.context().note_space(disk_, *reply);
   cleared_ = cleared;
   after_ = compares_all_ ? Version() : reply->complete_to;
   step_ = Step::sending;
-  moved_ = primary_.context_.now();
+  moved_ = primary_.context().now();
   // If the disk is still too full, the round ends before live writes can fill it further.
   if (refused_ && !is_freeing_ && can_inspect_ && !cleared) {
     objects_ = {*std::exchange(refused_, std::nullopt)};
     ++objects_all_;
   }
-  if (copy != nullptr) primary_.pump(*copy);
+  if (copy != nullptr) primary_.send_records_to(*copy);
   send_more();
 }
 
@@ -357,14 +357,14 @@ void Joiner::discards_forgotten() {
 // What came here as lost the copy may still have, and nobody after it is cleared.
 void Joiner::take_lost(uint32_t first_slot) {
   if (source_failed()) return;
-  Context& context = primary_.context_;
+  Context& context = primary_.context();
   moved_ = context.now();
-  auto next = primary_.disk_.store->lost(first_slot, 1);
+  auto next = primary_.disk().store->lost(first_slot, 1);
   while (!next.empty() && next[0].set != primary_.set())
-    next = primary_.disk_.store->lost(next[0].slot + 1, 1);
+    next = primary_.disk().store->lost(next[0].slot + 1, 1);
   if (next.empty()) return ask_begin(true);
-  take_lost_block(context, primary_.disk_, context.place(disk_), next[0],
-                  [weak = primary_.weak_from_this(), disk = disk_, round = round_,
+  take_lost_block(context, primary_.disk(), context.place(disk_), next[0],
+                  [weak = primary_.weak(), disk = disk_, round = round_,
                    slot = next[0].slot](const Status& asked) {
                     SP_JOINER_OR_RETURN(joiner);
                     if (!asked.ok()) return joiner->fail(asked.error().message());
@@ -375,7 +375,7 @@ void Joiner::take_lost(uint32_t first_slot) {
 // A store that has failed takes no decisions any more: what it shows may lack what was decided
 // since. Its server gives it up with the next tick.
 bool Joiner::source_failed() {
-  if (!primary_.disk_.store->failure()) return false;
+  if (!primary_.disk().store->failure()) return false;
   fail("the disk of the primary has failed");
   return true;
 }
@@ -384,50 +384,48 @@ bool Joiner::source_failed() {
 
 void Joiner::drain() {
   // Clients write directly to the acting copies only, and this one must not miss a write any more.
-  primary_.end_grants(
-      [](VolumeId, const serve::Grant&) { return !SP_PLANTED_BUG(promotes_beside_grant); });
-  Copy* const copy = primary_.copies_.find(disk_);
+  primary_.end_all_grants();
+  Copy* const copy = primary_.find_copy(disk_);
   if (copy == nullptr) return fail("the copy is gone");
   step_ = Step::draining;
-  moved_ = primary_.context_.now();
+  moved_ = primary_.context().now();
   copy->counted = !SP_PLANTED_BUG(serve_promotes_uncounted);
   // All that was ordered until now: what was decided without it, and what waits.
   drain_to_ = copy->sent_to;
-  if (!primary_.undecided_.empty())
-    drain_to_ = std::max(drain_to_, primary_.undecided_.back()->prepare.record.version);
+  if (const auto newest = primary_.newest_undecided()) drain_to_ = std::max(drain_to_, *newest);
   progress();
 }
 
 void Joiner::progress() {
   if (step_ != Step::draining) return;
-  const Copy* const copy = primary_.copies_.find(disk_);
+  const Copy* const copy = primary_.find_copy(disk_);
   if (copy == nullptr) return;
   if (copy->acked_to != std::exchange(acked_seen_, copy->acked_to))
-    moved_ = primary_.context_.now();
+    moved_ = primary_.context().now();
   if (copy->acked_to >= drain_to_) finish();
 }
 
 void Joiner::finish() {
   if (source_failed()) return;
   step_ = Step::finishing;
-  moved_ = primary_.context_.now();
+  moved_ = primary_.context().now();
   wire::RecoverObject request;
   request.set = primary_.set();
   request.disk = disk_;
   request.epoch = primary_.epoch();
   // Promotion is asked for at this very revision: a row between this one and an older one may have
   // been without the disk, and its server may have cleared it by that row until it heard of this.
-  request.revision = promote_revision_ = primary_.row_.revision;
+  request.revision = promote_revision_ = primary_.row().revision;
   request.last = true;
-  request.complete_to = primary_.decided_to_;
-  recover_object(primary_.context_, primary_.context_.place(disk_), request, {},
-                 [weak = primary_.weak_from_this(), disk = disk_,
+  request.complete_to = primary_.decided_to();
+  recover_object(primary_.context(), primary_.context().place(disk_), request, {},
+                 [weak = primary_.weak(), disk = disk_,
                   round = round_](Result<wire::RecoverObjectReply> reply) {
                    SP_JOINER_OR_RETURN(joiner);
                    if (!reply.ok()) return joiner->fail(reply.error().message());
                    if (!reply->ok) return joiner->fail(reply->text);
                    if (joiner->told_old_row()) return joiner->finish();
-                   joiner->primary_.context_.host.log.debug(
+                   joiner->primary_.context().host.log.debug(
                        "copy is complete", {{"set", joiner->primary_.set().index},
                                             {"group", joiner->primary_.set().group},
                                             {"disk", disk}});
@@ -436,18 +434,18 @@ void Joiner::finish() {
 }
 
 // The row has changed since the copy was told of it, so its promotion would be refused.
-bool Joiner::told_old_row() const { return promote_revision_ != primary_.row_.revision; }
+bool Joiner::told_old_row() const { return promote_revision_ != primary_.row().revision; }
 
 void Joiner::start_promotion() {
   step_ = Step::promoting;
-  ++primary_.open_commands_;
+  read_hold_.emplace(primary_);
   promote();
 }
 
 void Joiner::row_changed() {
   if (step_ != Step::promoting || !told_old_row()) return;
   SP_PROBE(serve_promotion_overtaken);
-  --primary_.open_commands_;
+  read_hold_.reset();
   step_ = Step::finishing;
   fail("the set changed while its promotion was asked for");
 }
@@ -458,19 +456,19 @@ void Joiner::promote() {
   command.set = primary_.set();
   command.revision = promote_revision_;
   command.disk = disk_;
-  primary_.context_.member.command(command, [weak = primary_.weak_from_this(), disk = disk_,
-                                             round = round_](Result<uint64_t> result) {
-    SP_JOINER_OR_RETURN(joiner);
-    joiner->command_open_ = false;
-    joiner->promoted(result.ok() ? Status() : Status(result.error()));
-  });
+  primary_.context().member.command(
+      command, [weak = primary_.weak(), disk = disk_, round = round_](Result<uint64_t> result) {
+        SP_JOINER_OR_RETURN(joiner);
+        joiner->command_open_ = false;
+        joiner->promoted(result.ok() ? Status() : Status(result.error()));
+      });
 }
 
 // Whatever the answer, the row that follows decides: an earlier request may have been agreed though
 // this one was refused.
 void Joiner::promoted(Status status) {
-  next_ = primary_.context_.now() + limits::command_retry;
-  if (status.ok()) ++primary_.context_.counters.promotions;
+  next_ = primary_.context().now() + limits::command_retry;
+  if (status.ok()) ++primary_.context().counters.promotions;
 }
 
 void Joiner::add_task(member::TaskReport& task) const {

@@ -26,7 +26,7 @@
 #include <optional>
 #include <vector>
 
-#include "storage/serve/primary.h"
+#include "storage/serve/leadership.h"
 #include "storage/upkeep/copy_difference.h"
 #include "storage/upkeep/move_pace.h"
 #include "storage/upkeep/serving.h"
@@ -37,7 +37,7 @@ class SourceCheck;
 
 class Joiner {
  public:
-  Joiner(Primary& primary, DiskId disk);
+  Joiner(Leadership primary, DiskId disk);
   ~Joiner();
 
   DiskId disk() const { return disk_; }
@@ -111,7 +111,7 @@ class Joiner {
   void promoted(Status status);
   void leave();
 
-  Primary& primary_;
+  Leadership primary_;
   DiskId disk_;
   Step step_ = Step::resting;
   uint32_t round_ = 0;
@@ -140,6 +140,7 @@ class Joiner {
   uint64_t objects_all_ = 0, objects_done_ = 0, bytes_moved_ = 0;
   Version drain_to_;
   uint64_t promote_revision_ = 0;
+  std::optional<Leadership::ReadHold> read_hold_;  // while its promotion is asked for
 };
 
 // For closures: finds the joiner of the same round, or returns from them.

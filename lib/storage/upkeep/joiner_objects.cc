@@ -41,7 +41,7 @@ struct Joiner::Chunk {
 void Joiner::send_more() {
   if (source_failed()) return;
   const uint32_t round = round_;
-  const Tuning& tuning = primary_.context_.tuning;
+  const Tuning& tuning = primary_.context().tuning;
   while (step_ == Step::sending && round == round_ &&
          objects_in_flight_ < tuning.recovery_objects) {
     if (object_next_ == objects_.size()) {
@@ -56,9 +56,9 @@ void Joiner::send_more() {
 }
 
 ObjectBatch Joiner::own_batch(bool is_short) const {
-  const uint32_t tuned = primary_.context_.tuning.recovery_batch_objects;
+  const uint32_t tuned = primary_.context().tuning.recovery_batch_objects;
   const size_t most = is_short ? std::min(tuned, wire::inspected_objects_max) : tuned;
-  auto objects = primary_.disk_.store->changed_objects(primary_.set(), after_, cursor_, most);
+  auto objects = primary_.disk().store->changed_objects(primary_.set(), after_, cursor_, most);
   const bool is_last = objects.size() < most;
   return {std::move(objects), is_last};
 }
@@ -66,8 +66,8 @@ ObjectBatch Joiner::own_batch(bool is_short) const {
 void Joiner::list_objects() {
   if (!compares_all_) return take_batch(own_batch(false));
   is_listing_ = true;
-  inspect(primary_.context_, disk_, primary_.set(), wire::Inspection::objects, cursor_,
-          [weak = primary_.weak_from_this(), disk = disk_,
+  inspect(primary_.context(), disk_, primary_.set(), wire::Inspection::objects, cursor_,
+          [weak = primary_.weak(), disk = disk_,
            round = round_](const Result<wire::InspectCopyReply>& reply) {
             SP_JOINER_OR_RETURN(joiner);
             if (!reply.ok()) return joiner->fail(reply.error().message());
@@ -89,32 +89,32 @@ void Joiner::take_batch(ObjectBatch batch) {
   std::vector<std::pair<uint32_t, ObjectId>> by_slot;
   by_slot.reserve(objects_.size());
   for (const ObjectId object : objects_)
-    by_slot.emplace_back(primary_.disk_.store->first_slot(object), object);
+    by_slot.emplace_back(primary_.disk().store->first_slot(object), object);
   std::ranges::sort(by_slot);
   for (size_t i = 0; i < objects_.size(); ++i) objects_[i] = by_slot[i].second;
 }
 
 void Joiner::all_sent() {
   if (!is_freeing_) return drain();
-  frees_next_ = primary_.context_.now() + freeing_pause;
+  frees_next_ = primary_.context().now() + freeing_pause;
   fail("the disk was full, and has removed the blocks that were discarded meanwhile");
 }
 
 void Joiner::start_object(ObjectId object) {
   if (!can_inspect_ || cleared_) return compare_object(object, {});
-  inspect(primary_.context_, disk_, primary_.set(), wire::Inspection::blocks, object,
-          [weak = primary_.weak_from_this(), disk = disk_, round = round_,
+  inspect(primary_.context(), disk_, primary_.set(), wire::Inspection::blocks, object,
+          [weak = primary_.weak(), disk = disk_, round = round_,
            object](Result<wire::InspectCopyReply> reply) {
             SP_JOINER_OR_RETURN(joiner);
             if (!reply.ok()) return joiner->fail(reply.error().message());
-            joiner->moved_ = joiner->primary_.context_.now();
+            joiner->moved_ = joiner->primary_.context().now();
             joiner->compare_object(object, std::move(reply).value());
           });
 }
 
 void Joiner::compare_object(ObjectId object, wire::InspectCopyReply copy) {
-  primary_.disk_.store->object_state(
-      object, [weak = primary_.weak_from_this(), disk = disk_, round = round_, object,
+  primary_.disk().store->object_state(
+      object, [weak = primary_.weak(), disk = disk_, round = round_, object,
                copy = std::make_shared<wire::InspectCopyReply>(std::move(copy))](
                   Result<store::ObjectState> state) {
         SP_JOINER_OR_RETURN(joiner);
@@ -140,7 +140,7 @@ void Joiner::send_object(std::shared_ptr<Chunk> chunk, const wire::InspectCopyRe
   if (compares_all_) {
     // The copy removes a deleted layer by itself.
     const bool has_surplus =
-        !difference.surplus.is_zero() && !primary_.context_.map().is_deleted(own.object.volume);
+        !difference.surplus.is_zero() && !primary_.context().map().is_deleted(own.object.volume);
     must_clear_ = difference.has_diverged || (has_surplus && copy.has_many_tombstones);
     if (must_clear_) return fail("the copy differs too much, and has to be cleared");
     if (chunk->wanted.empty() && !has_surplus) return object_done();
@@ -155,8 +155,8 @@ void Joiner::send_object(std::shared_ptr<Chunk> chunk, const wire::InspectCopyRe
 }
 
 void Joiner::read_chunk(std::shared_ptr<Chunk> chunk) {
-  const Context& context = primary_.context_;
-  const auto disk = context.map().disks.find(primary_.disk_.id);
+  const Context& context = primary_.context();
+  const auto disk = context.map().disks.find(primary_.disk().id);
   const bool seeks = disk != context.map().disks.end() && !disk->second.solid_state;
   const size_t most = context.tuning.recovery_blocks;
   chunk->count =
@@ -176,15 +176,14 @@ void Joiner::read_chunk(std::shared_ptr<Chunk> chunk) {
 // leaves no gap.
 void Joiner::read_run(std::shared_ptr<Chunk> chunk) {
   if (chunk->read_to == chunk->count) {
-    io::Host& host = primary_.context_.host;
+    io::Host& host = primary_.context().host;
     const uint32_t draw = SP_BUGGIFY(serve_recovery_pauses, host);
     if (draw == 0) return send_chunk(std::move(chunk));
-    return host.reactor.later(
-        std::chrono::milliseconds(1 + draw % 50),
-        [weak = primary_.weak_from_this(), disk = disk_, round = round_, chunk] {
-          SP_JOINER_OR_RETURN(joiner);
-          joiner->send_chunk(chunk);
-        });
+    return host.reactor.later(std::chrono::milliseconds(1 + draw % 50),
+                              [weak = primary_.weak(), disk = disk_, round = round_, chunk] {
+                                SP_JOINER_OR_RETURN(joiner);
+                                joiner->send_chunk(chunk);
+                              });
   }
   const auto at = [&](size_t i) -> const store::BlockState& {
     return chunk->state.blocks[chunk->wanted[chunk->first + i]];
@@ -200,8 +199,8 @@ void Joiner::read_run(std::shared_ptr<Chunk> chunk) {
   const auto run = static_cast<uint16_t>(chunk->run);
   const auto lost = chunk->run_lost = std::make_shared<LostBlocks>();
   lost->wait_for_absent = pause_ < absent_waited_below;
-  auto done = [weak = primary_.weak_from_this(), disk = disk_, round = round_,
-               chunk = std::move(chunk), into](Result<std::vector<store::BlockRead>> read) {
+  auto done = [weak = primary_.weak(), disk = disk_, round = round_, chunk = std::move(chunk),
+               into](Result<std::vector<store::BlockRead>> read) {
     SP_JOINER_OR_RETURN(joiner);
     if (!read.ok()) return joiner->fail(read.error().message());
     size_t kept = 0;
@@ -228,7 +227,7 @@ void Joiner::read_run(std::shared_ptr<Chunk> chunk) {
     joiner->read_run(chunk);
   };
   primary_.tell_decided();  // so that the others can show the same versions
-  careful_read(primary_.context_, primary_.disk_, primary_.set(), object, first, run, into, false,
+  careful_read(primary_.context(), primary_.disk(), primary_.set(), object, first, run, into, false,
                lost, std::move(done));
 }
 
@@ -236,18 +235,18 @@ void Joiner::read_run(std::shared_ptr<Chunk> chunk) {
 void Joiner::send_chunk(std::shared_ptr<Chunk> chunk) {
   const ObjectId object = chunk->state.object;
   if (source_failed()) return;
-  primary_.disk_.store->object_state(
-      object, [weak = primary_.weak_from_this(), disk = disk_, round = round_,
-               chunk = std::move(chunk)](Result<store::ObjectState> now) {
-        SP_JOINER_OR_RETURN(joiner);
-        if (joiner->source_failed()) return;
-        if (!now.ok()) return joiner->fail(now.error().message());
-        joiner->send_chunk_as(chunk, *now);
-      });
+  primary_.disk().store->object_state(object,
+                                      [weak = primary_.weak(), disk = disk_, round = round_,
+                                       chunk = std::move(chunk)](Result<store::ObjectState> now) {
+                                        SP_JOINER_OR_RETURN(joiner);
+                                        if (joiner->source_failed()) return;
+                                        if (!now.ok()) return joiner->fail(now.error().message());
+                                        joiner->send_chunk_as(chunk, *now);
+                                      });
 }
 
 void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectState& now) {
-  Copy* const copy = primary_.copies_.find(disk_);
+  Copy* const copy = primary_.find_copy(disk_);
   if (copy == nullptr && !is_freeing_) return fail("the copy is gone");
   if (copy != nullptr) primary_.tell_decided(*copy);  // it must have decided whatever it is sent
   // A block that was written or discarded since it was read is named and not carried: that write
@@ -256,7 +255,7 @@ void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectStat
   request.set = primary_.set();
   request.disk = disk_;
   request.epoch = primary_.epoch();
-  request.revision = primary_.row_.revision;
+  request.revision = primary_.row().revision;
   request.blocks_used_max = blocks_used_max();
   request.object = chunk->state.object;
   request.changed = std::max(now.changed, chunk->state.changed);
@@ -287,17 +286,17 @@ void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectStat
     data = Buffer::copy_of(data.bytes().first(bytes));
   for (const store::BlockState& block : chunk->lost) {
     if (!is_current(block)) continue;
-    primary_.context_.host.log.warning(
+    primary_.context().host.log.warning(
         "block is sent without content: no copy that could be asked has it whole",
         {{"disk", disk_}, {"block", block_text(request.object, block.block)}});
     request.carried.push_back(static_cast<uint16_t>(block.block | wire::carried_lost));
   }
   bytes_moved_ += bytes;
-  trace_recovery(primary_.context_.host, request.set, request.object, disk_, request.blocks.size(),
+  trace_recovery(primary_.context().host, request.set, request.object, disk_, request.blocks.size(),
                  request.carried.size());
-  primary_.context_.counters.bytes_recovered += bytes;
-  recover_object(primary_.context_, primary_.context_.place(disk_), request, data,
-                 [weak = primary_.weak_from_this(), disk = disk_, round = round_,
+  primary_.context().counters.bytes_recovered += bytes;
+  recover_object(primary_.context(), primary_.context().place(disk_), request, data,
+                 [weak = primary_.weak(), disk = disk_, round = round_,
                   chunk](Result<wire::RecoverObjectReply> reply) {
                    SP_JOINER_OR_RETURN(joiner);
                    joiner->chunk_applied(chunk, std::move(reply));
@@ -311,9 +310,9 @@ void Joiner::chunk_applied(std::shared_ptr<Chunk> chunk, Result<wire::RecoverObj
     return fail(reply->text);
   }
   // Not again and again: a recovery of many small steps would never end.
-  if (pause_ < interrupted_below && SP_BUGGIFY(serve_recovery_interrupted, primary_.context_.host))
+  if (pause_ < interrupted_below && SP_BUGGIFY(serve_recovery_interrupted, primary_.context().host))
     return fail("interrupted");
-  moved_ = primary_.context_.now();
+  moved_ = primary_.context().now();
   chunk->first += chunk->count;
   if (chunk->first < chunk->wanted.size()) return read_chunk(std::move(chunk));
   object_done();
@@ -323,7 +322,7 @@ void Joiner::object_done() {
   --objects_in_flight_;
   if (!is_freeing_) {
     ++objects_done_;
-    ++primary_.context_.counters.objects_recovered;
+    ++primary_.context().counters.objects_recovered;
   }
   send_more();
 }

@@ -13,7 +13,7 @@ namespace sp::upkeep {
 
 class MemberSet : public Orders {
  public:
-  MemberSet(Primary& primary, CodingPace& pace) : Orders(primary), pace_(pace) {}
+  MemberSet(Leadership primary, CodingPace& pace) : Orders(primary), pace_(pace) {}
 
   SetId id() const { return row().id; }
   CodingPace& pace() const { return pace_; }

@@ -23,11 +23,11 @@ constexpr io::Duration stuck_after = std::chrono::seconds(5);
 ObjectId before(VolumeId layer) { return {layer - 1, UINT32_MAX}; }
 }  // namespace
 
-bool Merger::busy() const { return state_ != Pieces::none || primary_.decided_to_ < ordered_to_; }
+bool Merger::busy() const { return state_ != Pieces::none || primary_.decided_to() < ordered_to_; }
 
 bool Merger::tick() {
-  MapFacts& facts = primary_.context_.facts;
-  const map::Map& map = primary_.context_.map();
+  MapFacts& facts = primary_.context().facts;
+  const map::Map& map = primary_.context().map();
   const std::vector<map::Merge>& merges = facts.merges(map);
   const uint64_t ghosts = facts.ghosts_hash(map);
   if (std::exchange(ghosts_, ghosts) != ghosts) {
@@ -53,7 +53,7 @@ bool Merger::tick() {
     }
   }
   if (merges.empty() || finished_) return busy();
-  if (open_reads_ > 0 || primary_.decided_to_ < ordered_to_) return true;
+  if (open_reads_ > 0 || primary_.decided_to() < ordered_to_) return true;
   if (state_ == Pieces::read) {
     write_below();
   } else if (state_ == Pieces::written) {
@@ -70,7 +70,7 @@ bool Merger::tick() {
 }
 
 bool Merger::choose(const std::vector<map::Merge>& merges) {
-  const map::Map& map = primary_.context_.map();
+  const map::Map& map = primary_.context().map();
   for (const map::Merge& merge : merges) {
     const VolumeId into = merge.group == primary_.set().group ? target(merge) : 0;
     if (into == 0) continue;
@@ -90,9 +90,9 @@ bool Merger::choose(const std::vector<map::Merge>& merges) {
 VolumeId Merger::target(const map::Merge& merge) const {
   if (empty_.count(merge.from) != 0) return 0;
   if (const auto found = resting_.find(merge.from);
-      found != resting_.end() && primary_.context_.now() < found->second.until)
+      found != resting_.end() && primary_.context().now() < found->second.until)
     return 0;
-  const map::Map& map = primary_.context_.map();
+  const map::Map& map = primary_.context().map();
   VolumeId layer = map::parent_of(map, merge.from);
   while (layer != merge.into && empty_.count(layer) != 0) layer = map::parent_of(map, layer);
   const auto stuck = resting_.find(layer);
@@ -118,7 +118,7 @@ void Merger::end_pass() {
     // Holes that are being read, a block that no copy has whole, a full disk.
     Rest& rest = resting_[at_.from];
     rest.pause = std::clamp(rest.pause * 2, rest_first, rest_longest);
-    rest.until = primary_.context_.now() + rest.pause;
+    rest.until = primary_.context().now() + rest.pause;
     at_ = {};
     return;
   }
@@ -142,10 +142,10 @@ void Merger::look() {
   bool waits = false;
   for (const ObjectId object : objects) {
     if (object.volume != part) break;
-    const uint64_t misses = primary_.layers_->misses();
+    const uint64_t misses = primary_.layers().misses();
     if (!visit(object.index)) return;  // from here again
     if (waits) continue;
-    waits = primary_.layers_->misses() != misses && ++load_waits_ < load_waits_max;
+    waits = primary_.layers().misses() != misses && ++load_waits_ < load_waits_max;
     if (waits) continue;
     cursor_ = object;
     load_waits_ = 0;
@@ -160,7 +160,7 @@ void Merger::look() {
 
 // A merge changes what the snapshots of all layers in the row would show.
 bool Merger::may_change_row() const {
-  const map::Map& map = primary_.context_.map();
+  const map::Map& map = primary_.context().map();
   for (VolumeId layer = at_.from; layer != 0; layer = map::parent_of(map, layer)) {
     if (!orders_.may_free(layer)) return false;
     if (layer == at_.into) break;
@@ -185,7 +185,7 @@ bool Merger::visit(uint32_t index) {
 }
 
 bool Merger::move_holes(ObjectId upper, const BlockSet& content) {
-  Layers& layers = *primary_.layers_;
+  Layers& layers = primary_.layers();
   const auto holes = layers.shown_holes(upper);
   if (!holes) return true;
   const BlockSet zeros = *holes & ~content;
@@ -206,15 +206,15 @@ bool Merger::move_holes(ObjectId upper, const BlockSet& content) {
     DiskId disk = 0;
     if (orders_.room() == 0) return false;
     if (primary_.room_for(1, disk, true) != Space::Answer::enough) return true;
-    primary_.order_holes(lower, uncovered, true);
-    ordered_to_ = Version(primary_.epoch(), primary_.sequence_);
+    primary_.order_holes(lower, uncovered);
+    ordered_to_ = primary_.last_version();
     moved_ = true;
   }
   return discard(lower, covered);
 }
 
 bool Merger::move_content(ObjectId upper, const BlockSet& content) {
-  if (pieces_.empty() && primary_.context_.merging >= sets_merging_max) return false;
+  if (pieces_.empty() && primary_.context().merging >= sets_merging_max) return false;
   DiskId disk = 0;
   const bool has_room = primary_.room_for(blocks_moved_max, disk) == Space::Answer::enough;
   const uint32_t most = has_room ? blocks_moved_max : blocks_in_reserve_max;
@@ -229,7 +229,7 @@ bool Merger::move_content(ObjectId upper, const BlockSet& content) {
     while (end < content.size() && content.test(end) && end - first < longest &&
            blocks + (end - first) < most)
       ++end;
-    if (pieces_.empty()) ++primary_.context_.merging;
+    if (pieces_.empty()) ++primary_.context().merging;
     state_ = Pieces::read;
     pieces_.push_back(
         {upper.index, static_cast<uint16_t>(first), static_cast<uint16_t>(end - first), {}, {}});
@@ -246,7 +246,7 @@ void Merger::read(size_t number) {
   ++open_reads_;
   orders_.content().read({at_.from, piece.index}, piece.first, piece.count,
                          piece.data.mutable_bytes(), true, false,
-                         [weak = primary_.weak_from_this(), this, number, round = round_,
+                         [weak = primary_.weak(), this, number, round = round_,
                           data = piece.data](const Result<std::vector<store::BlockRead>>& read) {
                            const auto alive = weak.lock();
                            if (!alive || round != round_) return;
@@ -344,7 +344,7 @@ void Merger::take_away() {
 }
 
 void Merger::end_pieces() {
-  if (std::exchange(state_, Pieces::none) != Pieces::none) --primary_.context_.merging;
+  if (std::exchange(state_, Pieces::none) != Pieces::none) --primary_.context().merging;
   pieces_.clear();
   open_reads_ = 0;
   ++round_;

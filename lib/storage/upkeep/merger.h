@@ -45,7 +45,7 @@ namespace sp::upkeep {
 
 class Merger {
  public:
-  Merger(Primary& primary, Sweeper& sweeper)
+  Merger(Leadership primary, Sweeper& sweeper)
       : primary_(primary), orders_(primary), sweeper_(sweeper) {}
   ~Merger() { end_pieces(); }
 
@@ -89,7 +89,7 @@ class Merger {
   bool discard(ObjectId object, const BlockSet& blocks);
   void discard(ObjectId object, uint16_t first, uint16_t count);
 
-  Primary& primary_;
+  Leadership primary_;
   Orders orders_;
   Sweeper& sweeper_;
   uint64_t ghosts_ = 0;                 // MapFacts::ghosts_hash

@@ -17,15 +17,12 @@ bool Orders::is_open(ObjectId object) const {
   return is_open(object, 0, limits::blocks_per_object) || is_open(note.object, note.block, 1);
 }
 
-Version Orders::ordered_to() const {
-  const auto& open = primary_.undecided_;
-  return open.empty() ? decided_to() : open.back()->prepare.record.version;
-}
+Version Orders::ordered_to() const { return primary_.newest_undecided().value_or(decided_to()); }
 
 // Half of them are left to clients.
 size_t Orders::room_of_set() const {
   const size_t most = std::max<size_t>(context().tuning.undecided_max / 2, 1);
-  return most - std::min(most, primary_.undecided_.size());
+  return most - std::min(most, primary_.undecided_count());
 }
 
 // Else all sets together could order so many that what clients ask waits long behind them. One may

@@ -1,24 +1,24 @@
 // Orders: what work in the background may order at the primary of a set, and how much of it.
 // Records count as upkeep, so that clients keep their share. Thread rule: one reactor.
 #pragma once
-#include "storage/serve/primary.h"
+#include "storage/serve/leadership.h"
 #include "storage/upkeep/serving.h"
 
 namespace sp::upkeep {
 
 class Orders {
  public:
-  explicit Orders(Primary& primary) : primary_(primary) {}
+  explicit Orders(Leadership primary) : primary_(primary) {}
 
-  Context& context() const { return primary_.context_; }
-  LocalDisk& disk() const { return primary_.disk_; }
-  const map::DiskSet& row() const { return primary_.row_; }
-  Content& content() const { return primary_.layers_->content(); }
-  std::weak_ptr<Primary> weak() const { return primary_.weak_from_this(); }
+  Context& context() const { return primary_.context(); }
+  LocalDisk& disk() const { return primary_.disk(); }
+  const map::DiskSet& row() const { return primary_.row(); }
+  Content& content() const { return primary_.layers().content(); }
+  std::weak_ptr<Primary> weak() const { return primary_.weak(); }
 
-  bool is_active() const { return primary_.phase_ == Primary::Phase::active; }
-  bool leads() const { return primary_.leads() && !primary_.holds_reads(); }
-  bool knows_all() const { return primary_.may_decide() && !primary_.inherits(); }
+  bool is_active() const { return primary_.is_active(); }
+  bool leads() const { return primary_.answers_reads(); }
+  bool knows_all() const { return primary_.knows_all_decisions(); }
   bool is_sure() const { return primary_.is_sure(); }  // only then anything may be ordered
   bool is_held(VolumeId layer) const;                  // a snapshot of it waits for what is open
   bool is_open(ObjectId object) const;                 // a record of it, or of its note
@@ -29,7 +29,7 @@ class Orders {
   bool may_free(VolumeId ghost) const {
     return !disk().keeper || !disk().keeper->holds_back_freeing(ghost);
   }
-  Version decided_to() const { return primary_.decided_to_; }
+  Version decided_to() const { return primary_.decided_to(); }
   Version ordered_to() const;  // all that is ordered by now is decided with this
 
   size_t room() const;         // records that may be ordered now
@@ -47,7 +47,7 @@ class Orders {
   void give_back(ObjectId object, uint16_t first, uint16_t count);
 
  private:
-  Primary& primary_;
+  Leadership primary_;
 };
 
 }  // namespace sp::upkeep

@@ -11,7 +11,7 @@ void SetWork::row_revised() {
 }
 
 void SetWork::follow_row() {
-  const std::vector<DiskId>& recovering = primary_.row_.recovering;
+  const std::vector<DiskId>& recovering = primary_.row().recovering;
   for (auto it = joiners_.begin(); it != joiners_.end();) {
     if (std::find(recovering.begin(), recovering.end(), (*it)->disk()) != recovering.end()) {
       ++it;

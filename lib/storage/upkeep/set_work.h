@@ -13,8 +13,9 @@ namespace sp::upkeep {
 class SetWork final : public SetUpkeep {
  public:
   SetWork(Primary& primary, CodingPace& pace)
-      : primary_(primary), ghosts_(primary), member_(primary, pace) {}
-  static SetWork& of(Primary& primary) { return static_cast<SetWork&>(*primary.upkeep_); }
+      : primary_(primary), ghosts_(primary_), member_(primary_, pace) {}
+  static SetWork& of(Leadership primary) { return static_cast<SetWork&>(primary.upkeep()); }
+  static SetWork& of(Primary& primary) { return of(Leadership(primary)); }
 
   void row_revised() override;
   void follow_row() override;
@@ -43,7 +44,7 @@ class SetWork final : public SetUpkeep {
 
   void tell_keepers();
 
-  Primary& primary_;
+  Leadership primary_;
   Ghosts ghosts_;
   MemberSet member_;
   Loans loans_{member_};

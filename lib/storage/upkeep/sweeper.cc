@@ -19,9 +19,9 @@ io::Duration turn_of(SetId set) {
 }  // namespace
 
 void Sweeper::tick() {
-  MapFacts& facts = primary_.context_.facts;
-  const map::Map& map = primary_.context_.map();
-  const io::Instant now = primary_.context_.now();
+  MapFacts& facts = primary_.context().facts;
+  const map::Map& map = primary_.context().map();
+  const io::Instant now = primary_.context().now();
   const uint64_t ghosts = facts.ghosts_hash(map);
   if (std::exchange(ghosts_, ghosts) != ghosts) {
     // A pass goes on, or with one change after the other none would end; then comes another one.
@@ -30,14 +30,14 @@ void Sweeper::tick() {
     // Further changes do not put it off.
     if (!running_ && !std::exchange(due_, true)) next_ = now + turn_of(primary_.set());
   }
-  if (ghosts == 0 || primary_.decided_to_ < ordered_to_) return;
+  if (ghosts == 0 || primary_.decided_to() < ordered_to_) return;
   ordered_.clear();
   if (!running_) {
-    if (now < next_ || primary_.decided_to_ == swept_to_) return;
+    if (now < next_ || primary_.decided_to() == swept_to_) return;
     running_ = true;
     due_ = left_out_ = false;
     cursor_ = {};
-    sweeping_to_ = primary_.decided_to_;
+    sweeping_to_ = primary_.decided_to();
   }
   const auto objects =
       orders_.content().changed_objects(swept_to_, cursor_, limits::sweep_objects_max);
@@ -60,13 +60,13 @@ void Sweeper::tick() {
 
 // What an object that has changed hides of the ghosts below it. False: not all is known yet.
 bool Sweeper::step(ObjectId object) {
-  const map::Map& map = primary_.context_.map();
+  const map::Map& map = primary_.context().map();
   object.volume = map::layer_of_holes(object.volume);
   std::optional<BlockSet> above;
   while (true) {
     const VolumeId parent = map::parent_of(map, object.volume);
     if (parent == 0 || !map::is_ghost(map, parent)) return true;
-    if (!above) above = primary_.layers_->covered(object);
+    if (!above) above = primary_.layers().covered(object);
     if (!above) return false;
     const auto gone = hidden(parent, object, *above);
     if (!gone) return false;
@@ -75,7 +75,7 @@ bool Sweeper::step(ObjectId object) {
     const BlockSet present = orders_.content().present(ghost);
     // Another child of it may have come before, in this tick.
     if (!discard(ghost, present & *gone & ~ordered_[ghost])) return false;
-    auto own = primary_.layers_->covered(ghost);
+    auto own = primary_.layers().covered(ghost);
     if (!own) return false;
     object = ghost;
     above = *own | *gone;
@@ -86,13 +86,13 @@ bool Sweeper::step(ObjectId object) {
 std::optional<BlockSet> Sweeper::hidden(VolumeId ghost, ObjectId known,
                                         const BlockSet& by_known) const {
   if (!orders_.may_free(ghost)) return std::nullopt;
-  const map::Map& map = primary_.context_.map();
+  const map::Map& map = primary_.context().map();
   BlockSet blocks = by_known;
-  for (const VolumeId child : primary_.context_.facts.above(ghost).children) {
+  for (const VolumeId child : primary_.context().facts.above(ghost).children) {
     if (child == known.volume || SP_PLANTED_BUG(serve_sweeps_shared_blocks)) continue;
     if (blocks.none()) break;
     const ObjectId object{child, known.index};
-    auto by_child = primary_.layers_->covered(object);
+    auto by_child = primary_.layers().covered(object);
     if (!by_child) return std::nullopt;
     if (map::is_ghost(map, child)) {
       const auto below = unseen(child, known.index);

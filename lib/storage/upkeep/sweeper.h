@@ -14,10 +14,10 @@ namespace sp::upkeep {
 
 class Sweeper {
  public:
-  explicit Sweeper(Primary& primary) : primary_(primary), orders_(primary) {}
+  explicit Sweeper(Leadership primary) : primary_(primary), orders_(primary) {}
 
-  void tick();                                                      // while the primary may decide
-  bool busy() const { return primary_.decided_to_ < ordered_to_; }  // not all of it is decided
+  void tick();                                                       // while the primary may decide
+  bool busy() const { return primary_.decided_to() < ordered_to_; }  // not all of it is decided
   // The blocks of this object that none of the ghost's children shows. Nothing: not all is known
   // yet.
   std::optional<BlockSet> unseen(VolumeId ghost, uint32_t index) const;
@@ -27,7 +27,7 @@ class Sweeper {
   std::optional<BlockSet> hidden(VolumeId ghost, ObjectId known, const BlockSet& by_known) const;
   bool discard(ObjectId object, const BlockSet& blocks);
 
-  Primary& primary_;
+  Leadership primary_;
   Orders orders_;
   bool running_ = false, again_ = false;  // at once after this pass, as ghosts have changed
   bool due_ = false;                      // the next pass has its time, for the same reason

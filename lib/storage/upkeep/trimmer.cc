@@ -18,7 +18,7 @@ constexpr io::Duration rest = std::chrono::milliseconds(500);
 }  // namespace
 
 void Trimmer::tick() {
-  const map::Map& map = primary_.context_.map();
+  const map::Map& map = primary_.context().map();
   if (map.trims.empty()) {
     over_.clear();
     resting_.clear();
@@ -28,19 +28,20 @@ void Trimmer::tick() {
   const auto known = map.trims.find(at_.volume);
   if (known == map.trims.end() || known->second.id != at_.id) at_ = {};
   // A layer that has been merged is out of its chain.
-  if (at_.id != 0 && primary_.context_.volume(at_.volume).stand.below != stand_.below) begin_pass();
+  if (at_.id != 0 && primary_.context().volume(at_.volume).stand.below != stand_.below)
+    begin_pass();
   if (at_.id == 0 && !choose()) return;
-  if (primary_.decided_to_ >= ordered_to_) look();
+  if (primary_.decided_to() >= ordered_to_) look();
 }
 
 bool Trimmer::choose() {
-  const map::Map& map = primary_.context_.map();
+  const map::Map& map = primary_.context().map();
   for (const auto& [volume, trim] : map.trims) {
     if (SP_PLANTED_BUG(serve_trims_nothing)) over_.insert(trim.id);
     const map::Volume& row = map.volumes.at(volume);
     if (row.group != primary_.set().group || over_.count(trim.id) != 0) continue;
     const auto resting = resting_.find(trim.id);
-    if (resting != resting_.end() && primary_.context_.now() < resting->second) continue;
+    if (resting != resting_.end() && primary_.context().now() < resting->second) continue;
     at_ = trim;
     end_ = row.end() / limits::block_bytes;
     begin_pass();
@@ -51,7 +52,7 @@ bool Trimmer::choose() {
 
 // What was ordered before the map said where the end is, is to be seen.
 void Trimmer::begin_pass() {
-  stand_ = primary_.context_.volume(at_.volume).stand;
+  stand_ = primary_.context().volume(at_.volume).stand;
   layers_ = stand_.below;
   layers_.push_back(stand_.layer);
   std::sort(layers_.begin(), layers_.end());
@@ -72,7 +73,7 @@ void Trimmer::end_pass() {
     over_.insert(at_.id);
     at_ = {};
   } else if (failed_) {
-    resting_[at_.id] = primary_.context_.now() + rest;
+    resting_[at_.id] = primary_.context().now() + rest;
     at_ = {};
   } else {
     begin_pass();
@@ -102,7 +103,7 @@ void Trimmer::look() {
 // of those begins it again.
 void Trimmer::fetch_ahead(size_t objects) {
   for (size_t i = 1; i <= std::min(objects, batch_.size()); ++i)
-    primary_.layers_->ready(stand_, batch_[batch_.size() - i].index);
+    primary_.layers().ready(stand_, batch_[batch_.size() - i].index);
 }
 
 // The next objects of a layer in which the volume had something behind its end, the last one first;
@@ -131,7 +132,7 @@ bool Trimmer::find_next() {
 // The same for what was given up (map/loss.h). No store has it, and it would read as errors again
 // when the volume grows. Beyond the largest relative, the growth itself notes that nothing was.
 bool Trimmer::find_lost() {
-  const map::Map& map = primary_.context_.map();
+  const map::Map& map = primary_.context().map();
   const map::Volume& row = map.volumes.at(at_.volume);
   const bool begins = cursor_.volume != map::layer_of_lost;
   if (begins) {
@@ -153,7 +154,7 @@ bool Trimmer::find_lost() {
 }
 
 Trimmer::Step Trimmer::trim(uint32_t index) {
-  Layers& layers = *primary_.layers_;
+  Layers& layers = primary_.layers();
   const uint64_t start = uint64_t{index} * limits::blocks_per_object;
   const auto first = static_cast<uint16_t>(end_ > start ? end_ - start : 0);
   const auto count = static_cast<uint16_t>(limits::blocks_per_object - first);
@@ -171,7 +172,7 @@ Trimmer::Step Trimmer::trim(uint32_t index) {
     if (room != Space::Answer::enough)
       return room == Space::Answer::full ? Step::failed : Step::later;
     primary_.send_upkeep(primary_.new_write(true, top, first, count));
-    ordered_to_ = Version(primary_.epoch(), primary_.sequence_);
+    ordered_to_ = primary_.last_version();
   }
   if (stand_.below.empty()) return Step::done;
   if (!layers.ready(stand_, index)) return Step::later;
@@ -185,8 +186,8 @@ Trimmer::Step Trimmer::trim(uint32_t index) {
   DiskId disk = 0;
   if (primary_.room_for(1, disk, true) != Space::Answer::enough) return Step::failed;
   if (orders_.room() == 0) return Step::later;
-  primary_.order_holes(top, uncovered, true);
-  ordered_to_ = Version(primary_.epoch(), primary_.sequence_);
+  primary_.order_holes(top, uncovered);
+  ordered_to_ = primary_.last_version();
   return Step::done;
 }
 

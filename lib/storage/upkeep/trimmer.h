@@ -17,7 +17,7 @@ namespace sp::upkeep {
 
 class Trimmer {
  public:
-  Trimmer(Primary& primary, const Merger& merger)
+  Trimmer(Leadership primary, const Merger& merger)
       : primary_(primary), orders_(primary), merger_(merger) {}
 
   void tick();  // while the primary may decide, and everything of earlier epochs is decided
@@ -35,7 +35,7 @@ class Trimmer {
   bool find_lost();
   Step trim(uint32_t index);
 
-  Primary& primary_;
+  Leadership primary_;
   Orders orders_;
   const Merger& merger_;
   std::set<VolumeId> over_;
