@@ -17,7 +17,7 @@ void StoreImpl::raise_format() {
 // Between two rounds. True: the superblocks are being written, and calls wait for that.
 bool StoreImpl::raises_now() {
   if (raise_ != Raise::wanted) return raise_ == Raise::writing;
-  if (reclaim_ != Reclaim::idle || saver_.active() || saved_.whole) return false;
+  if (!reclaimer_.is_idle() || saver_.active() || saved_.whole) return false;
   raise_ = Raise::writing;
   disk::Superblock raised = superblock_;
   raised.minor = caps_minor_least;

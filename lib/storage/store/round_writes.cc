@@ -15,8 +15,8 @@ bool StoreImpl::is_seal_due() const {
 
 // Before its calls are taken: whether the next round may be capped, and so has its data in a lane.
 bool StoreImpl::plan_cap() {
-  const bool upkeep_waits = want_round_ || !removals_.empty() || reclaim_ == Reclaim::logging ||
-                            tail_ != stable_tail_ || saved_.whole || saved_.in_round ||
+  const bool upkeep_waits = want_round_ || !removals_.empty() || reclaimer_.is_logging() ||
+                            reclaimer_.tail() != stable_tail_ || saved_.whole || saved_.in_round ||
                             !saved_.waiting.empty() || packer_.wants_round();
   if (!has_caps(superblock_) || upkeep_waits || queue_.size() > capped_calls_max) return false;
   size_t blocks = 0;

@@ -73,8 +73,8 @@ void StoreImpl::wake() {
 void StoreImpl::pump() {
   if (round_active_ || failure_ || options_.verify_only || late_timer_.armed()) return;
   if (raises_now()) return;
-  consider_reclaim();
-  if (queue_.empty() && removals_.empty() && !want_round_ && reclaim_ != Reclaim::logging &&
+  if (reclaimer_.begin_if_due()) want_round_ = true;
+  if (queue_.empty() && removals_.empty() && !want_round_ && !reclaimer_.is_logging() &&
       !packer_.wants_round())
     return;
   // With `store_round_of_one` a call waits for one delay for each call before it. A long queue
@@ -103,7 +103,7 @@ void StoreImpl::form_round() {
   round_blocks_ = 0;
   round_growth_ = 0;
   round_newest_.clear();
-  round_tail_ = tail_;
+  round_tail_ = reclaimer_.tail();
   const uint64_t free_pages = log_pages_ - log_used();
   const auto limit = static_cast<uint32_t>(std::min<uint64_t>(builder_.pages_max(), free_pages));
   if (limit < 4) {
@@ -118,8 +118,8 @@ void StoreImpl::form_round() {
   const bool all_said = say_again(limit - kept);
   // It says decisions, too: after what they wait for.
   const bool says_again =
-      all_said && reclaim_ == Reclaim::logging && (removals_.empty() || to_keep + 2 <= limit);
-  if (says_again) collect(limit - kept);
+      all_said && reclaimer_.is_logging() && (removals_.empty() || to_keep + 2 <= limit);
+  if (says_again) reclaimer_.collect(limit - kept);
   const uint64_t for_calls = free_pages > log_reserve_ ? free_pages - log_reserve_ : 0;
   if (for_calls == 0 && !queue_.empty()) SP_PROBE(store_calls_wait_for_reclaim);
   const bool tight = SP_BUGGIFY(store_log_nearly_full, host_) != 0;
@@ -491,6 +491,21 @@ StoreImpl::Taken StoreImpl::take_repair(Operation& operation, uint32_t pages_lim
   return Taken::yes;
 }
 
+bool StoreImpl::log_again(const WriteRecord& record, const SlotList& slots, uint32_t pages_limit,
+                          uint64_t& lsn) {
+  const auto view = slots.view();
+  if (builder_.pages_with(1, write_record_bytes(view.size())) > pages_limit) return false;
+  std::vector<uint64_t> crcs;
+  for (const uint32_t slot : view) crcs.push_back(state_.table().descriptor(slot).crc);
+  log_write(record, flag_relogged, crcs, view, lsn);
+  return true;
+}
+
+void StoreImpl::publish_tail() {
+  want_round_ = true;
+  pump();
+}
+
 // Before the decisions are logged. False when not all fitted: then the decisions wait, and nothing
 // is freed by them.
 bool StoreImpl::say_again(uint32_t pages_limit) {
@@ -553,7 +568,7 @@ void StoreImpl::release_slots() {
 
 void StoreImpl::apply(Operation& operation) {
   if (operation.kind == Operation::Kind::checkpoint) {
-    checkpoints_waiting_.push_back(std::move(operation.done));
+    reclaimer_.add_checkpoint(std::move(operation.done));
     return;
   }
   if (operation.ahead == Operation::Ahead::durable) end_write_ahead(operation);
@@ -593,7 +608,7 @@ void StoreImpl::apply(Operation& operation) {
 void StoreImpl::advance_log() {
   builder_.swap_pieces(unproven_);
   lanes_.round_durable();
-  blocks_since_homes_ += round_blocks_;
+  reclaimer_.note_blocks_written(round_blocks_);
   if (round_capped_) return builder_.keep_open();
   stable_tail_ = round_tail_;
   previous_session_ = session_;
@@ -625,7 +640,10 @@ void StoreImpl::round_durable() {
       !forgets_pending_.empty())
     arm_lazy();
   if (sealed) save_index_after_round();
-  if (sealed) reclaim_after_round(round_tail_);
+  if (sealed) {
+    for (Done& done : reclaimer_.round_durable(round_tail_))  // they complete with this round
+      round_operations_.push_back(new_operation(Operation::Kind::checkpoint, std::move(done)));
+  }
   const auto alive = alive_;
   std::vector<Operation*> finished = std::move(round_operations_);
   round_operations_.clear();
@@ -696,8 +714,8 @@ void StoreImpl::fail(Error error) {
     waiting->clear();
   }
   for (Operation* operation : std::exchange(held_, {})) calls.push_back(std::move(operation->done));
-  for (auto* list :
-       {&checkpoints_waiting_, &checkpoints_active_, &saved_.waiting, &saved_.active}) {
+  reclaimer_.give_up_checkpoints(calls);
+  for (auto* list : {&saved_.waiting, &saved_.active}) {
     for (Done& done : *list) calls.push_back(std::move(done));
     list->clear();
   }

@@ -19,8 +19,7 @@ StoreImpl::StoreImpl(io::Host& host, std::unique_ptr<io::Disk> disk,
       builder_(static_cast<uint32_t>(std::min<uint64_t>(options.round_pages_max, log_pages_ / 8)),
                superblock.layout.data_offset),
       lanes_(state_.table()),
-      home_images_(Buffer::allocate(
-          std::min<size_t>(options.home_batch_pages, state_.table().page_count()) * page_bytes)),
+      reclaimer_(*this, {host, *disk, superblock_.layout, options_, state_, loader_, builder_}),
       discarder_(host, state_.table(), options, [this] { pump(); }),
       slot_io_(*disk, state_, loader_),
       packer_(host.reactor, state_, slot_io_, options,
@@ -37,7 +36,8 @@ void StoreImpl::start(const LogPosition& position, Done started,
   keeper_ = keeper;
   recovered_ = position;
   next_lsn_ = position.next_lsn;
-  tail_ = stable_tail_ = position.tail_lsn;
+  stable_tail_ = position.tail_lsn;
+  reclaimer_.start(stable_tail_);
   saved_.lsn = position.saved_lsn;
   saved_.home = position.saved_home;
   previous_session_ = position.session;
@@ -70,10 +70,10 @@ void StoreImpl::start(const LogPosition& position, Done started,
   builder_.append(RecordKind::opened, 0, {struct_bytes(body)});
   if (SP_PLANTED_BUG(store_opening_places_data)) {
     const uint32_t slot = state_.table().allocate().value();
-    builder_.add_data(slot, home_images_.data(), 0);
+    builder_.add_data(slot, reclaimer_.images().data(), 0);
     state_.table().release(slot);
   }
-  round_tail_ = tail_;
+  round_tail_ = reclaimer_.tail();
   started_ = std::move(started);
   submit_round();
 }
@@ -452,12 +452,12 @@ Stats StoreImpl::stats() const {
   stats.log_pages_total = log_pages_;
   stats.memory_bytes = state_.memory_bytes() + saver_.memory_bytes() + discarder_.memory_bytes() +
                        packer_.memory_bytes() +
-                       (home_images_.size() + size_t{builder_.pages_max()} * page_bytes);
+                       (reclaimer_.images().size() + size_t{builder_.pages_max()} * page_bytes);
   stats.table_bytes = state_.table().pages().bytes();
   stats.sums_bytes = state_.sums().bytes();
   stats.reads_without_sums = reads_without_sums_;
-  stats.device_bytes_written =
-      device_bytes_written_ + saver_.bytes_written() + packer_.blocks_moved() * page_bytes;
+  stats.device_bytes_written = device_bytes_written_ + reclaimer_.bytes_written() +
+                               saver_.bytes_written() + packer_.blocks_moved() * page_bytes;
   stats.calls_open =
       operations_.size() - operations_free_.size() + reads_.open() + (packer_.is_busy() ? 1 : 0);
   return stats;

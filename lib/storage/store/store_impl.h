@@ -1,9 +1,8 @@
 // StoreImpl: the running store. Calls queue up; all that came while one round was in flight form
-// the next. Effects on State happen when the round is durable, in the order of the calls. Reclaim,
-// in the background, frees the log: it says sticky state again, writes dirty table pages home, and
-// then moves the tail. What needs slot table entries that are not in memory waits for them
-// (waits.cc). More of it: rounds.cc, round_writes.cc, removals.cc, reads.cc, reclaim.cc, saving.cc,
-// raising.cc, splitting.cc, writing_ahead.cc.
+// the next. Effects on State happen when the round is durable, in the order of the calls. A
+// Reclaimer frees the log in the background. What needs slot table entries that are not in memory
+// waits for them (waits.cc). More of it: rounds.cc, round_writes.cc, removals.cc, reads.cc,
+// saving.cc, raising.cc, splitting.cc, writing_ahead.cc.
 #pragma once
 #include <deque>
 
@@ -14,13 +13,14 @@
 #include "storage/store/index_saver.h"
 #include "storage/store/lanes.h"
 #include "storage/store/packer.h"
+#include "storage/store/reclaimer.h"
 #include "storage/store/round.h"
 #include "storage/store/shared_device.h"
 #include "storage/store/store.h"
 
 namespace sp::store {
 
-class StoreImpl final : public Store {
+class StoreImpl final : public Store, private ReclaimedLog {
  public:
   StoreImpl(io::Host& host, std::unique_ptr<io::Disk> disk, const disk::Superblock& superblock,
             const Options& options);
@@ -162,18 +162,14 @@ class StoreImpl final : public Store {
   void learn_sums_of(const ReadCall& call, std::span<const uint32_t> pages);
   void sweep_table();
 
-  // reclaim
-  uint64_t log_used() const { return next_lsn_ - stable_tail_; }
-  void consider_reclaim();
-  bool collect(uint32_t pages_limit);  // false: something is left for another round
-  bool collect_homes(uint32_t pages_limit), collect_sets(uint32_t pages_limit),
-      collect_tombstones(uint32_t pages_limit);
-  bool log_again(const WriteRecord&, const SlotList&, uint32_t pages_limit, uint64_t& lsn);
-  bool collect_operations(SetId id, SetState& set, uint32_t pages_limit);
-  bool anything_before(uint64_t lsn);
-  void reclaim_after_round(uint64_t published_tail);
-  bool is_reclaim_urgent() const;
-  void write_homes_soon(), write_homes(), homes_step(Status status);
+  // ReclaimedLog
+  uint64_t next_lsn() const override { return next_lsn_; }
+  uint64_t log_used() const override { return next_lsn_ - stable_tail_; }
+  uint64_t removal_lsn() const override { return removals_.empty() ? 0 : removals_.front()->lsn; }
+  bool can_save_index() const override { return saver_.has_region(); }
+  bool has_failed() const override { return failure_.has_value(); }
+  bool log_again(const WriteRecord&, const SlotList&, uint32_t pages_limit, uint64_t& lsn) override;
+  void publish_tail() override;
 
   // saved index
   void log_saved_index(), save_index_after_round();
@@ -197,7 +193,7 @@ class StoreImpl final : public Store {
   // log
   uint64_t log_pages_;
   uint64_t log_reserve_;  // pages that only reclaim and decisions may use
-  uint64_t next_lsn_ = 1, tail_ = 1;
+  uint64_t next_lsn_ = 1;
   uint64_t stable_tail_ = 1;  // the tail that a durable round has told
   uint32_t session_ = 0, previous_session_ = 0;
 
@@ -229,7 +225,7 @@ class StoreImpl final : public Store {
   std::weak_ptr<void> keeper_;
   // table pages in memory for what waits for them
   bool front_loading_ = false;
-  std::vector<PagePins> front_pins_, round_pins_, images_pins_;
+  std::vector<PagePins> front_pins_, round_pins_;
 
   // reads
   std::deque<Releasing> releasing_;  // once the reads that were going on then are done
@@ -238,20 +234,8 @@ class StoreImpl final : public Store {
   Buffer probe_page_;
   SumsSweep sweep_{host_.reactor};
   uint64_t reads_without_sums_ = 0;
-  // reclaim
-  enum class Reclaim : uint8_t { idle, logging, homes, publishing };
-  Reclaim reclaim_ = Reclaim::idle;
-  uint64_t reclaim_target_ = 0;
-  std::vector<uint32_t> reclaim_pages_;  // with an open intent, image not yet written
-  uint32_t homes_from_ = 0;              // table pages below it are among them, or need none
-  size_t reclaim_at_ = 0, reclaim_outstanding_ = 0;
-  bool reclaim_flushing_ = false, relief_ = false;  // relief: of the table's share of memory
-  uint64_t home_batch_ = 0, blocks_since_homes_ = 0;
-  Buffer home_images_;
-  bool step_begins_ = false;     // a reclaim whose first homes record is still to be logged
-  bool homes_are_told_ = false;  // by flag_homes_before_done: one whole reclaim is behind
-  std::vector<Done> checkpoints_waiting_, checkpoints_active_;
 
+  Reclaimer reclaimer_;
   enum class Raise : uint8_t { no, wanted, writing };
   Raise raise_ = Raise::no;
   Discarder discarder_;
