@@ -36,11 +36,14 @@ refuses() { # reason, key file
 }
 
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=root -days 999 -keyout root.key -out root.pem 2>/dev/null
-issue middle root "$authority" -2 -1 && mv middle.pem expired.pem
-issue middle root "$authority" 1 && mv middle.pem early.pem
+issue middle root "$authority" -2 -1
+mv middle.pem expired.pem
+issue middle root "$authority" 1
+mv middle.pem early.pem
 issue middle root "$authority" -2 5
 issue other root "$authority"
-issue leaf middle "$server"$'\nextendedKeyUsage=clientAuth' && mv leaf.pem client.pem
+issue leaf middle "$server"$'\nextendedKeyUsage=clientAuth'
+mv leaf.pem client.pem
 issue leaf middle "$server"
 cluster up --nodes 1 --disks 1 --size 96M >/dev/null
 api_port=$(sp-status --show-config | sed -n 's/^port = //p' | sed -n 1p)
