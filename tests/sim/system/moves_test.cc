@@ -75,7 +75,7 @@ TEST_CASE("a move that cannot succeed is refused, and changes nothing") {
   rig.ok(rig.post(1, "VolumeUpdate/filler", R"({"tags":{"cvm":"7"}})"));
   // The virtual machines of two owners stay two. Those of one owner would become one.
   rig.ok(rig.move(0, disk.id, 1, R"(,"dryRun":true)"));
-  rig.ok(rig.post(0, "SpVolumeSetTenant/disk", R"({"tenant":""})"));
+  rig.ok(rig.post(0, "SpVolumeSetTenant/disk", R"({"tenant":"","keepAccess":true})"));
   refused("", "would become one virtual machine cvm=7");
   rig.ok(rig.post(1, "VolumeUpdate/filler", R"({"tags":{"cvm":"8"}})"));
 
