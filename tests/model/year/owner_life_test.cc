@@ -1,5 +1,6 @@
 // Machines with one number, and their owners, through restores, plans and changes of tenants.
 #include <doctest/doctest.h>
+#include <fmt/format.h>
 
 #include "mgmt/system/departing.h"
 #include "mgmt/system/peers.h"
