@@ -3,6 +3,7 @@
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
+#include "api/calls/disks.h"
 #include "platform/base/units.h"
 #include "tools/cli/background_work.h"
 #include "tools/cli/exit_code.h"
@@ -28,9 +29,7 @@ std::string amount_text(const api::Value& data) {
 }
 
 int show_plan(cli::Remote& remote, const std::string& name) {
-  api::Json json;
-  json.begin_object().put("template", name).end_object();
-  const auto data = remote.get("SpBalancePlan?json=" + api::path_part(json.take()));
+  const auto data = remote.call(api::SpBalancePlan{name});
   if (!data.ok()) return remote.failed(data.error());
   if (remote.output.format == cli::Format::json) {
     fmt::print("{}\n", api::to_json(*data));
@@ -60,7 +59,7 @@ int told(cli::Remote& remote, const Result<api::Value>& data, const char* text) 
 
 // Without a file: what a plan of now says.
 int apply_plan(cli::Remote& remote, const std::string& file) {
-  std::string body = "{}";
+  api::SpBalanceApply request;
   if (!file.empty()) {
     const auto text = cli::read_text(file, cli::Secrecy::open);
     if (!text.ok()) return remote.failed(text.error());
@@ -68,18 +67,15 @@ int apply_plan(cli::Remote& remote, const std::string& file) {
     if (!plan.ok()) return remote.failed(Error(plan.error()).with(file));
     if ((*plan)["sets"].array() == nullptr)
       return remote.failed(Error(Code::invalid, file + ": is no plan of sp-balance plan --json"));
-    api::Json json;
-    json.begin_object().key("sets").raw(api::to_json((*plan)["sets"])).end_object();
-    body = json.take();
+    const auto sets = api::decode<std::vector<api::PlannedSet>>((*plan)["sets"], "sets");
+    if (!sets.ok()) return remote.failed(Error(sets.error()).with(file));
+    request.sets = *sets;
   }
-  return told(remote, remote.post("SpBalanceApply", body),
-              "{} copies move; see sp-balance status\n");
+  return told(remote, remote.send(request), "{} copies move; see sp-balance status\n");
 }
 
 int cancel_moves(cli::Remote& remote, const std::string& name) {
-  api::Json json;
-  json.begin_object().put("template", name).end_object();
-  return told(remote, remote.post("SpBalanceCancel", json.take()),
+  return told(remote, remote.send(api::SpBalanceCancel{name}),
               "{} disk sets stay where they are\n");
 }
 

@@ -5,6 +5,7 @@
 // Exit codes: sp(7). Disks are made with sp-disk-init(8) and checked offline with sp-disk-check(8).
 #include <fmt/format.h>
 
+#include "api/calls/disks.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
 #include "tools/admin/drain_verbs.h"
@@ -21,25 +22,17 @@ struct Values {
   cli::Confirmation confirmation;
   bool accept_loss = false, force = false;
   std::optional<uint64_t> keep;
-
-  std::string call(const char* name_of_call) const {
-    return std::string(name_of_call) + "/" + api::path_part(disk);
-  }
 };
 
 int forget(cli::Remote& remote, const Values& v) {
   if (v.accept_loss && v.confirmation.dry_run) return cli::preview_loss(remote, v.disk);
   if (v.accept_loss) {
-    api::Json json;
-    json.begin_object();
-    if (v.keep) json.put_number("keepDisk", *v.keep);
-    const auto accepted = remote.post(v.call("DiskIgnore"), json.end_object().take());
+    const auto accepted =
+        remote.send(api::DiskIgnore{v.disk, static_cast<DiskId>(v.keep.value_or(0))});
     if (!accepted.ok()) return remote.failed(accepted.error());
   }
-  const std::string done = fmt::format("disk {} forgotten", v.disk);
-  if (v.force && !v.confirmation.dry_run)
-    return remote.change(v.call("DiskForget"), R"({"force":true})", done);
-  return remote.destroy(v.confirmation, "DisksList", v.call("DiskForget"), done);
+  return remote.destroy(v.confirmation, "DisksList", api::DiskForget{v.disk, v.force},
+                        fmt::format("disk {} forgotten", v.disk));
 }
 
 }  // namespace
@@ -63,33 +56,35 @@ int main(int argc, char** argv) {
     return remote.list("DisksList", cli::columns::disks);
   });
   verb("show", "Show one disk that is up.").run([&] {
-    return remote.show(v.call("DiskDescribe"), cli::columns::disks);
+    return remote.show("DiskDescribe/" + api::path_part(v.disk), cli::columns::disks);
   });
   auto& describing = verb("describe", "Set the description of a disk.")
                          .argument("TEXT", v.description,
                                    "Description: at most 30 letters, digits, '_', '-' and spaces.");
   describing.run([&] {
-    return remote.change_text(v.call("DiskSetDescription"), "description", v.description,
-                              fmt::format("disk {} described", v.disk));
+    return remote.change(api::DiskSetDescription{v.disk, v.description},
+                         fmt::format("disk {} described", v.disk));
   });
   verb("eject", "Take a disk out of use at once.").run([&] {
-    return remote.change(v.call("DiskEject"), "", fmt::format("disk {} is out of use", v.disk));
+    return remote.change(cli::plain_post("DiskEject", v.disk),
+                         fmt::format("disk {} is out of use", v.disk));
   });
   verb("retest", "Test a disk that is out of use, and return it to use if it passes.").run([&] {
-    return remote.change(v.call("SpDiskRetest"), "",
+    return remote.change(cli::plain_post("SpDiskRetest", v.disk),
                          fmt::format("disk {} is being tested", v.disk));
   });
   verb("allow-reads", "Let a disk answer reads alone, although its data may be stale.").run([&] {
     return remote.change(
-        v.call("SpDiskAllowReads"), "",
+        cli::plain_post("SpDiskAllowReads", v.disk),
         fmt::format("disk {} answers reads until the other copies return", v.disk));
   });
   verb("retrim", "Discard (TRIM) all free space of a disk now.").run([&] {
-    return remote.change(v.call("DiskRetrim"), "",
+    return remote.change(cli::plain_post("DiskRetrim", v.disk),
                          fmt::format("the free space of disk {} is being discarded", v.disk));
   });
   verb("pack", "Defragment a disk now, without the daily limit.").run([&] {
-    return remote.change(v.call("DiskPack"), "", fmt::format("disk {} is being packed", v.disk));
+    return remote.change(cli::plain_post("DiskPack", v.disk),
+                         fmt::format("disk {} is being packed", v.disk));
   });
   auto& forgetting = verb("forget", "Remove a disk from the cluster permanently.");
   v.confirmation.add(forgetting, v.disk);

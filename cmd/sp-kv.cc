@@ -6,6 +6,7 @@
 
 #include <cstdio>
 
+#include "api/calls/buckets.h"
 #include "api/utf8.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/remote.h"
@@ -45,10 +46,8 @@ int get(cli::Remote& remote, const Values& v) {
 }
 
 int set(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  json.begin_object().key("set").begin_object().put(v.key, v.value).end_object();
-  if (v.if_version) json.put_number("runIfVersionIs", *v.if_version);
-  return remote.change(v.call("KV/Set"), json.end_object().take(),
+  const std::map<std::string, std::string> pairs{{v.key, v.value}};
+  return remote.change(api::BucketSet{v.bucket, pairs, v.if_version},
                        fmt::format("{} {}", v.key, v.value.empty() ? "unset" : "set"));
 }
 
@@ -82,12 +81,12 @@ int main(int argc, char** argv) {
                    "Make the change only if the bucket still has this version.");
   unsetting.run([&] { return set(remote, v); });
   verb("create", "Create an empty bucket.").run([&] {
-    return remote.change(v.call("KV/Create"), "", fmt::format("bucket {} created", v.bucket));
+    return remote.change(api::BucketCreate{v.bucket}, fmt::format("bucket {} created", v.bucket));
   });
   auto& deleting = verb("delete", "Delete a bucket with all its keys.");
   v.confirmation.add(deleting, v.bucket);
   deleting.run([&] {
-    return remote.destroy(v.confirmation, v.call("KV/List"), v.call("KV/Delete"),
+    return remote.destroy(v.confirmation, v.call("KV/List"), api::BucketDelete{v.bucket},
                           fmt::format("bucket {} deleted", v.bucket));
   });
   return options.execute(argc, argv);

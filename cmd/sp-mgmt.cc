@@ -5,12 +5,11 @@
 #include <malloc.h>
 
 #include "audit/file_store_linux.h"
-#include "mgmt/gate.h"
 #include "mgmt/http/member_links.h"
 #include "mgmt/http/other_addresses.h"
 #include "mgmt/http/server.h"
-#include "mgmt/jobs/mover.h"
-#include "mgmt/mgmt_service.h"
+#include "mgmt/requests/gate.h"
+#include "mgmt/service/mgmt_service.h"
 #include "platform/base/buffer_source.h"
 #include "platform/io/linux/real_host.h"
 #include "tools/cli/active_mgmt.h"
@@ -38,7 +37,7 @@ class GateKeeper {
     look();
     return {};
   }
-  const std::shared_ptr<api::Gate>& gate() const { return gate_; }
+  const std::shared_ptr<mgmt::Gate>& gate() const { return gate_; }
 
  private:
   static constexpr auto interval = std::chrono::milliseconds(250);
@@ -76,7 +75,7 @@ class GateKeeper {
   io::Host& host_;
   const cli::Config config_;
   io::Timer timer_;
-  std::shared_ptr<api::Gate> gate_ = std::make_shared<api::Gate>();
+  std::shared_ptr<mgmt::Gate> gate_ = std::make_shared<mgmt::Gate>();
   std::string read_, trouble_;
   int looks_ = 0;  // that have found `read_` again
 };
@@ -113,13 +112,12 @@ class MemoryKeeper {
 
 struct Running {
   std::unique_ptr<GateKeeper> keeper;
-  std::unique_ptr<api::MgmtService> service;
-  std::unique_ptr<replicate::Mover> mover;
+  std::unique_ptr<mgmt::MgmtService> service;
   std::unique_ptr<MemoryKeeper> memory;
-  std::unique_ptr<api::HttpServer> http;  // destroyed first: it hands requests to the service
-  std::unique_ptr<api::HttpServer> floating;
-  std::unique_ptr<api::OtherAddresses> others;
-  std::vector<std::unique_ptr<api::HttpServer>> extras;
+  std::unique_ptr<mgmt::HttpServer> http;  // destroyed first: it hands requests to the service
+  std::unique_ptr<mgmt::HttpServer> floating;
+  std::unique_ptr<mgmt::OtherAddresses> others;
+  std::vector<std::unique_ptr<mgmt::HttpServer>> extras;
 };
 
 // The local socket and tls_port. The service runs without them if it cannot have them.
@@ -134,7 +132,7 @@ std::vector<io::Address> extra_addresses(const cli::Config& config, const cli::N
   return addresses;
 }
 
-api::SeriesPlaces series_places(const cli::Config& config) {
+mgmt::SeriesPlaces series_places(const cli::Config& config) {
   return {config.second_series, config.minute_series, [config] {
             const auto authorization = cli::series_authorization(config);
             return authorization.ok() ? *authorization : "";
@@ -156,19 +154,17 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
          cli::member_options(daemon.host(), config, node, ServiceKind::mgmt, 1, address));
   const auto keyring = cli::node_keyring(config, node, api::Purpose::api);
   const auto certificates = std::make_shared<https::CertificateKeeper>(config, node.id, keyring);
-  api::Access access{running->keeper->gate(), config.careful_by_default};
+  mgmt::Access access{running->keeper->gate(), config.careful_by_default};
   access.certificate_warnings = [certificates] { return certificates->warnings(); };
   auto post = [&real = daemon.real()](Callback<void()> work) {
     real.post_from_other_thread(std::move(work));
   };
-  access.links = api::make_member_links(keyring, post);
+  access.links = mgmt::make_member_links(keyring, post);
   access.node_keys = options.key.node_keys;
   access.audit = audit::open_store(daemon.real(), {audit::directory_in(node.state_dir),
                                                    options.self.service, config.audit_bytes});
-  running->service = std::make_unique<api::MgmtService>(
-      daemon.host(), options, "", config.keep_deleted, series_places(config), access);
-  running->mover = std::make_unique<replicate::Mover>(
-      daemon.host(), *running->service, options,
+  running->service = std::make_unique<mgmt::MgmtService>(
+      daemon.host(), options, "", config.keep_deleted, series_places(config), access,
       [config, node = node.id] { return cli::claim_client_instance(config, node); });
   running->memory = std::make_unique<MemoryKeeper>(daemon.host(), running->service->member());
   auto handle = [service = running->service.get()](api::Request request,
@@ -176,27 +172,27 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
     service->handle(std::move(request), std::move(done));
   };
   // A service that nobody can ask must not stay the active one.
-  api::HttpOptions http{.ended = [&daemon](Error error) { daemon.finish(std::move(error)); },
-                        .gate = running->keeper->gate()};
+  mgmt::HttpOptions http{.ended = [&daemon](Error error) { daemon.finish(std::move(error)); },
+                         .gate = running->keeper->gate()};
   http.tls.keyring = keyring;
   http.audit = access.audit;
   http.tls_state = [certificates] { return certificates->state_json(); };
-  if (config.web) http.page = api::installed_page();
+  if (config.web) http.page = mgmt::installed_page();
   http.floating = !node.other_addresses.empty();  // the first network may be down
-  SP_TRY(running->http, api::HttpServer::start(address, post, handle, http));
+  SP_TRY(running->http, mgmt::HttpServer::start(address, post, handle, http));
   http.floating = true;
-  running->others = std::make_unique<api::OtherAddresses>(
+  running->others = std::make_unique<mgmt::OtherAddresses>(
       daemon.host(), running->service->member(), node.id, cli::addresses_of(node, node.api_port),
       [post, handle, http](const io::Address& other) {
-        return api::HttpServer::start(other, post, handle, http);
+        return mgmt::HttpServer::start(other, post, handle, http);
       });
   if (!config.floating_address.empty()) {
     SP_TRY(running->floating,
-           api::HttpServer::start({config.floating_address, config.api_port}, post, handle, http));
+           mgmt::HttpServer::start({config.floating_address, config.api_port}, post, handle, http));
   }
   for (const io::Address& extra : extra_addresses(config, node)) {
     http.tls.refuses_clear = extra.port != 0;
-    if (auto server = api::HttpServer::start(extra, post, handle, http); server.ok())
+    if (auto server = mgmt::HttpServer::start(extra, post, handle, http); server.ok())
       running->extras.push_back(std::move(*server));
     else
       daemon.host().log.warning("the API is not served at this address",

@@ -1,11 +1,12 @@
 // sp-node: the nodes of the cluster, and the level of features that all of them support.
 //   sp-node list | add NODE NAME ADDRESS | remove NODE NODE | voting NODE yes|no | raise-level
 //   LEVEL | check-stop NODE | maintenance NODE --for TIME | maintenance NODE --end
-//   | networks [NODE] | drain-network NETWORK [--end] | reload
+//   | networks [NODE] | drain-network NETWORK [--end] | reload | jobs
 //   | keys | roles NODE ROLE... | rotate-key NODE | revoke NODE NODE | invite NODE | join FILE
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
+#include "api/calls/nodes.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
 #include "tools/admin/key_verbs.h"
@@ -21,42 +22,31 @@ struct Values {
   std::string node, name, address, fault_set, voting, level;
   bool no_vote = false, force = false;
   cli::Confirmation confirmation;
-
-  std::string call(const char* name_of_call) const {
-    return std::string(name_of_call) + "/" + api::path_part(node);
-  }
   bool no_healing = false, no_splitting = false;
 };
 
 int add_node(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  json.begin_object().put_number("id", *parse_number(v.node, limits::nodes_max));
-  json.put("name", v.name).put("address", v.address).put("faultSet", v.fault_set);
-  json.put_boolean("voting", !v.no_vote).end_object();
-  return remote.change("SpNodeAdd", json.take(), fmt::format("node {} added", v.node));
+  const auto id = static_cast<NodeId>(*parse_number(v.node, limits::nodes_max));
+  return remote.change(api::SpNodeAdd{id, v.name, v.address, v.fault_set, !v.no_vote},
+                       fmt::format("node {} added", v.node));
 }
 
 int remove_node(cli::Remote& remote, const Values& v) {
-  const std::string call = v.call("SpNodeRemove"), done = fmt::format("node {} removed", v.node);
-  if (v.force && !v.confirmation.dry_run) return remote.change(call, R"({"force":true})", done);
-  return remote.destroy(v.confirmation, "SpNodesList", call, done);
+  return remote.destroy(v.confirmation, "SpNodesList", api::SpNodeRemove{v.node, v.force},
+                        fmt::format("node {} removed", v.node));
 }
 
 int set_voting(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  json.begin_object().put_boolean("voting", v.voting == "yes").end_object();
   return remote.change(
-      v.call("SpNodeSetVoting"), json.take(),
+      api::SpNodeSetVoting{v.node, v.voting == "yes"},
       fmt::format("node {} {}", v.node, v.voting == "yes" ? "will vote" : "will not vote"));
 }
 
 int raise_level(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  json.begin_object().put_number("level", *parse_number(v.level, UINT32_MAX));
-  if (v.no_healing) json.put_boolean("healing", false);
-  if (v.no_splitting) json.put_boolean("splitting", false);
-  return remote.change("SpFeatureLevelRaise", json.end_object().take(),
-                       fmt::format("the feature level is {}", v.level));
+  api::SpFeatureLevelRaise request{static_cast<uint32_t>(*parse_number(v.level, UINT32_MAX))};
+  if (v.no_healing) request.healing = false;
+  if (v.no_splitting) request.splitting = false;
+  return remote.change(request, fmt::format("the feature level is {}", v.level));
 }
 
 Status is_number(const char* what, const std::string& text, uint64_t most) {
@@ -108,6 +98,9 @@ int main(int argc, char** argv) {
   raising.run([&] { return raise_level(remote, v); });
   cli::add_planned_verbs(options, remote, planned);
   cli::add_network_verbs(options, remote, networks);
+  options.verb("jobs", "List the background jobs of the active management service.").run([&] {
+    return remote.list("SpJobs", cli::columns::jobs);
+  });
   cli::add_key_verbs(options, remote, keys);
   return options.execute(argc, argv);
 }

@@ -4,6 +4,7 @@
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
+#include "api/calls/disks.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
 #include "tools/cli/remote.h"
@@ -31,15 +32,12 @@ Status check_disks(const Values& v) {
   return {};
 }
 
-int change_disks(cli::Remote& remote, const Values& v, const char* member) {
-  api::Json json;
-  json.begin_object();
-  if (v.force) json.put_boolean("force", true);
-  json.key(member).begin_array();
+int change_disks(cli::Remote& remote, const Values& v, bool adds) {
+  api::PlacementGroupUpdate request{.group = v.group, .force = v.force};
+  std::vector<DiskId>& disks = adds ? request.add : request.remove;
   for (const auto& disk : v.disks)
-    json.number(static_cast<int64_t>(*parse_number(disk, limits::disks_max - 1)));
-  return remote.change(v.call("PlacementGroupUpdate"), json.end_array().end_object().take(),
-                       fmt::format("placement group {} changed", v.group));
+    disks.push_back(static_cast<DiskId>(*parse_number(disk, limits::disks_max - 1)));
+  return remote.change(request, fmt::format("placement group {} changed", v.group));
 }
 
 }  // namespace
@@ -60,25 +58,23 @@ int main(int argc, char** argv) {
   auto& adding = verb("add", "Add disks to a group. Creates the group if it does not exist.")
                      .arguments("DISK", v.disks, "Disk numbers.")
                      .flag("--force", v.force, "Proceed even if disks would become too full.");
-  adding.check([&] { return check_disks(v); }).run([&] {
-    return change_disks(remote, v, "addDisks");
-  });
+  adding.check([&] { return check_disks(v); }).run([&] { return change_disks(remote, v, true); });
   auto& removing = verb("remove", "Remove disks from a group. Their data moves to the other disks.")
                        .arguments("DISK", v.disks, "Disk numbers.")
                        .flag("--force", v.force, "Proceed even if disks would become too full.");
   removing.check([&] { return check_disks(v); }).run([&] {
-    return change_disks(remote, v, "rmDisks");
+    return change_disks(remote, v, false);
   });
   auto& renaming = verb("rename", "Rename a group.").argument("NEW", v.rename, "New name.");
   renaming.run([&] {
-    return remote.change_text(v.call("PlacementGroupUpdate"), "rename", v.rename,
-                              fmt::format("placement group {} is now {}", v.group, v.rename));
+    return remote.change(api::PlacementGroupUpdate{.group = v.group, .rename = v.rename},
+                         fmt::format("placement group {} is now {}", v.group, v.rename));
   });
   auto& deleting = verb("delete", "Delete a group that no template uses.");
   v.confirmation.add(deleting, v.group);
   deleting.run([&] {
     return remote.destroy(v.confirmation, v.call("PlacementGroupDescribe"),
-                          v.call("PlacementGroupDelete"),
+                          cli::plain_post("PlacementGroupDelete", v.group),
                           fmt::format("placement group {} deleted", v.group));
   });
   return options.execute(argc, argv);

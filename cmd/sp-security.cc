@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "api/calls/security.h"
 #include "tools/admin/security_verbs.h"
 #include "tools/cli/member_scope.h"
 
@@ -20,10 +21,8 @@ std::function<Status()> one_of(const std::string& word, std::vector<std::string>
   };
 }
 
-int set(cli::Remote& remote, const char* member, bool value, const std::string& done) {
-  api::Json json;
-  return remote.change("SpSecuritySet",
-                       json.begin_object().put_boolean(member, value).end_object().take(), done);
+int set(cli::Remote& remote, const map::SetSecurity& settings, const std::string& done) {
+  return remote.change(api::SpSecuritySet{settings}, done);
 }
 
 }  // namespace
@@ -50,29 +49,33 @@ int main(int argc, char** argv) {
       .argument("WHAT", word, "wire, api or secrets.")
       .check(one_of(word, {"wire", "api", "secrets"}))
       .run([&] {
-        if (word == "wire") return set(remote, "nodeKeysRequired", true, "node keys are required");
-        if (word == "api") return set(remote, "apiTlsRequired", true, "the API requires TLS");
-        return remote.change("SpSecretsSeal", "{}", "the secrets of hosts are being sealed");
+        if (word == "wire")
+          return set(remote, {.node_keys_required = true}, "node keys are required");
+        if (word == "api") return set(remote, {.api_tls_required = true}, "the API requires TLS");
+        return remote.change(cli::plain_post("SpSecretsSeal"),
+                             "the secrets of hosts are being sealed");
       });
   options.verb("allow", "Accept the cluster key, or plain HTTP, again.")
       .argument("WHAT", word, "cluster-key or plain-http.")
       .check(one_of(word, {"cluster-key", "plain-http"}))
       .run([&] {
         if (word == "cluster-key")
-          return set(remote, "nodeKeysRequired", false, "the cluster key is accepted");
-        return set(remote, "apiTlsRequired", false, "plain HTTP is accepted");
+          return set(remote, {.node_keys_required = false}, "the cluster key is accepted");
+        return set(remote, {.api_tls_required = false}, "plain HTTP is accepted");
       });
   options.verb("encrypt-data", "Set whether volume data is encrypted on the storage network.")
       .argument("ENCRYPT", word, "yes or no.")
       .check(one_of(word, {"yes", "no"}))
       .run([&] {
-        return set(remote, "dataEncrypted", word == "yes",
+        return set(remote, {.data_encrypted = word == "yes"},
                    word == "yes" ? "volume data is encrypted on the network"
                                  : "volume data travels in clear text");
       });
   options.verb("cipher", "Choose the cipher of new connections between services.")
       .argument("CIPHER", word, "aes-128 or aes-256.")
       .check(one_of(word, {"aes-128", "aes-256"}))
-      .run([&] { return set(remote, "aes256", word == "aes-256", "new connections use " + word); });
+      .run([&] {
+        return set(remote, {.aes_256 = word == "aes-256"}, "new connections use " + word);
+      });
   return options.execute(argc, argv);
 }

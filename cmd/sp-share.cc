@@ -35,26 +35,27 @@ int main(int argc, char** argv) {
 
   auto& create = verb("create", "Share a volume, and wait until it is served.");
   create
-      .text("--volume", "VOLUME", v.volume,
+      .text("--volume", "VOLUME", v.create.volume,
             "Volume to share. It must be empty, or hold ext4 or XFS.")
       .required();
   create
-      .text("--address", "ADDRESS", v.address,
+      .text("--address", "ADDRESS", v.create.address,
             "Address of the share, as IP[/PREFIX]. Nothing else may use it.")
       .required();
   create
       .list("--client", "NET", v.clients,
             "Network or address that may mount the share. Can be repeated.")
       .required();
-  create.choice("--file-system", {"xfs", "ext4"}, v.file_system,
+  create.choice("--file-system", {"xfs", "ext4"}, v.create.file_system,
                 "Type of a new file system (default: xfs, or ext4 for a volume below 300 MiB).");
   create.text("--erase", "VOLUME", v.erase,
               "Destroy all data on the volume and create a new file system. Repeat the name of the "
               "volume to confirm.");
-  create.flag("--trust-content", v.trust_content,
+  create.flag("--trust-content", v.create.trust_content,
               "Mount the file system that the volume holds. A hardened cluster and the volume of a "
               "tenant need this.");
-  create.flag("--force", v.force, "Take the volume from a client that has it attached read-write.");
+  create.flag("--force", v.create.force,
+              "Take the volume from a client that has it attached read-write.");
   add_switches(create);
   create.check([&] { return v.check_create(); }).run([&] { return create_share(remote, v); });
 
@@ -79,7 +80,8 @@ int main(int argc, char** argv) {
   auto& deleting = verb("delete", "Delete a share. Its volume and its files are kept.");
   confirmation.add(deleting, v.name);
   deleting.run([&] {
-    return remote.destroy(confirmation, v.call("SpShareDescribe"), v.call("SpShareDelete"),
+    return remote.destroy(confirmation, v.call("SpShareDescribe"),
+                          cli::plain_post("SpShareDelete", v.name),
                           "share " + v.name + " deleted; its volume stays");
   });
   return options.execute(argc, argv);

@@ -8,6 +8,7 @@
 // it was.
 #include <fmt/format.h>
 
+#include "api/calls/volumes.h"
 #include "tools/cli/freeze_hook.h"
 #include "tools/cli/snapshots.h"
 #include "tools/cli/volume_options.h"
@@ -27,10 +28,6 @@ struct Values {
   cli::VolumeOptions options;
   cli::Confirmation confirmation;
   cli::TrashValues trash;
-
-  std::string call(const char* name_of_call) const {
-    return std::string(name_of_call) + "/" + api::path_part(name);
-  }
 };
 
 void add_confirmation(cli::Options& verb, cli::Confirmation& given) {
@@ -49,20 +46,18 @@ int list(cli::Remote& remote, const Values& v) {
 }
 
 int tag(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  (void)cli::put_tags(json.begin_object().key("tags"), v.tags);  // checked before
-  return remote.everywhere().change(v.call("SnapshotUpdate"), json.end_object().take(),
-                                    fmt::format("snapshot {} tagged", v.name));
+  const api::SnapshotUpdate request{.snapshot = v.name, .tags = *cli::parse_tags(v.tags)};
+  return remote.everywhere().change(request, fmt::format("snapshot {} tagged", v.name));
 }
 
 int clone(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  json.begin_object().put("name", v.name_new).put("parent", v.name);
-  if (v.size) json.put_number("size", *v.size);
-  v.options.put(json);
+  const api::VolumeCreate request{.name = v.name_new,
+                                  .parent = v.name,
+                                  .size = v.size,
+                                  .limits = v.options.limits.wish(),
+                                  .tags = v.options.parsed_tags()};
   return remote.everywhere().change(
-      "VolumeCreate", json.end_object().take(),
-      fmt::format("volume {} created of snapshot {}", v.name_new, v.name));
+      request, fmt::format("volume {} created of snapshot {}", v.name_new, v.name));
 }
 
 }  // namespace
@@ -95,17 +90,18 @@ int main(int argc, char** argv) {
   cli::SpaceValues space;
   cli::add_snapshot_space(options, remote, space);
   verb("show", "Show the properties of one snapshot.").run([&] {
-    return remote.everywhere().show(v.call("Snapshot"), cli::columns::snapshot);
+    return remote.everywhere().show("Snapshot/" + api::path_part(v.name), cli::columns::snapshot);
   });
   cli::add_snapshot_trash(options, remote, v.trash);
   verb("rename", "Rename a snapshot.").argument("NEW", v.name_new, "New name.").run([&] {
-    return remote.everywhere().change_text(
-        v.call("SnapshotUpdate"), "rename", v.name_new,
-        fmt::format("snapshot {} is now {}", v.name, v.name_new));
+    return remote.everywhere().change(api::SnapshotUpdate{.snapshot = v.name, .rename = v.name_new},
+                                      fmt::format("snapshot {} is now {}", v.name, v.name_new));
   });
   auto& tagging = verb("tag", "Change the tags of a snapshot.");
   tagging.arguments("NAME=VALUE", v.tags, "Tags to set. An empty value removes the tag.");
-  tagging.check([&] { return cli::check_tags(v.tags); }).run([&] { return tag(remote, v); });
+  tagging.check([&] { return cli::checked(cli::parse_tags(v.tags)); }).run([&] {
+    return tag(remote, v);
+  });
   auto& keeping = verb("keep", "Change how long a snapshot is kept (default: permanently).");
   v.taken.stay.add(keeping);
   keeping.run([&] { return cli::keep_snapshot(remote.everywhere(), v.name, v.taken.stay); });

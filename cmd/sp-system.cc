@@ -43,7 +43,7 @@ int main(int argc, char** argv) {
                        .text("--to", "MEMBER", v.to,
                              "Move all to this member (default: where most space is free).")
                        .check(check_name);
-  v.accepted.add(draining);
+  cli::add_move_options(draining, v.accepted);
   draining.run([&] { return cli::drain_member(remote, v); });
   options.verb("names", "List the names that this cluster and another member both have, or had.")
       .text("--clear", "NAME", v.name, "Let this name mean the volume of another member again.")

@@ -44,31 +44,26 @@ void add_policy(cli::Options& verb, Values& v) {
   v.erasure.add(verb);
 }
 
-std::string policy(const Values& v, bool named) {
-  api::Json json;
-  json.begin_object();
-  if (named) json.put("name", v.name);
-  for (const auto& [key, text] : {std::pair{"placeAll", &v.place_all},
-                                  {"placeTail", &v.place_tail},
-                                  {"placeHead", &v.place_head},
-                                  {"rename", &v.rename}}) {
-    if (!text->empty()) json.put(key, *text);
-  }
-  for (const auto& [key, number] : {std::pair{"replication", &v.copies},
-                                    {"minCopies", &v.min_copies},
-                                    {"size", &v.size},
-                                    {"diskSets", &v.disk_sets}}) {
-    if (*number) json.put_number(key, **number);
-  }
-  v.limits.put(json);
+api::TemplateSettings settings_of(const Values& v) {
+  api::TemplateSettings settings{.place_all = v.place_all,
+                                 .place_tail = cli::if_given(v.place_tail),
+                                 .place_head = cli::if_given(v.place_head),
+                                 .copies = v.copies,
+                                 .size_bytes = v.size,
+                                 .limits = v.limits.wish()};
+  if (v.min_copies) settings.min_copies = *v.min_copies;
+  return settings;
+}
+
+int update(cli::Remote& remote, const Values& v) {
   const bool places = !(v.place_all + v.place_tail + v.place_head).empty();
-  if (v.erasure.force && places) json.put_boolean("force", true);
-  if (v.propagate) json.put_boolean("propagate", true);
-  return json.end_object().take();
+  return v.erasure.update(remote, {v.name, settings_of(v), cli::if_given(v.rename), v.propagate,
+                                   v.erasure.force && places});
 }
 
 int create(cli::Remote& remote, const Values& v) {
-  const int code = v.erasure.create(remote, v.name, policy(v, true), v.exist_ok);
+  const auto disk_sets = static_cast<uint32_t>(v.disk_sets.value_or(0));
+  const int code = v.erasure.create(remote, {v.name, settings_of(v), disk_sets}, v.exist_ok);
   const uint64_t copies = v.copies.value_or(3), least = v.min_copies.value_or(2);
   if (code == cli::exit_done && copies > 1 && least >= copies)
     fmt::print(stderr,
@@ -89,12 +84,10 @@ Result<std::optional<uint64_t>> set_count_of(const std::string& text) {
 
 int split(cli::Remote& remote, const Values& v) {
   const std::optional<uint64_t> count = *set_count_of(v.set_count);
-  api::Json json;
-  json.begin_object();
-  count ? json.put_number("diskSets", *count) : json.put_boolean("automatic", true);
-  return remote.change(v.call("SpTemplateSplit"), json.end_object().take(),
-                       count ? fmt::format("template {} is to have {} disk sets", v.name, *count)
-                             : fmt::format("template {} splits its disk sets by itself", v.name));
+  return remote.change(
+      api::SpTemplateSplit{.name = v.name, .disk_sets = count, .automatic = !count},
+      count ? fmt::format("template {} is to have {} disk sets", v.name, *count)
+            : fmt::format("template {} splits its disk sets by itself", v.name));
 }
 
 // The API names what has gone; a dry run has to look for itself.
@@ -109,7 +102,7 @@ int delete_template(cli::Remote& remote, const Values& v) {
     if (!names.empty()) what += "; gone from the trash for good: " + api::some_of(names);
   }
   return remote.destroy(v.confirmation, v.call("VolumeTemplateDescribe"),
-                        v.call("VolumeTemplateDelete"), what);
+                        cli::plain_post("VolumeTemplateDelete", v.name), what);
 }
 
 }  // namespace
@@ -155,7 +148,7 @@ int main(int argc, char** argv) {
     if (!v.propagate || v.limits.any()) return {};
     return Error(Code::invalid, "--propagate is about limits: give some, as --iops");
   });
-  updating.run([&] { return v.erasure.update(remote, v.name, v.rename, policy(v, false)); });
+  updating.run([&] { return update(remote, v); });
   options.verb("sets", "Show the number of disk sets of each template, and its goal.").run([&] {
     return remote.list("SpTemplatesDiskSets", cli::columns::template_sets);
   });

@@ -6,6 +6,7 @@
 // Exit codes: sp(7). A change is reported as done when every server has it in force.
 #include <fmt/format.h>
 
+#include "api/calls/volumes.h"
 #include "tools/cli/member_scope.h"
 #include "tools/cli/snapshots.h"
 #include "tools/cli/volume_options.h"
@@ -19,8 +20,8 @@ using namespace sp;
 namespace {
 
 struct Values {
-  std::string name, name_new, template_name, snapshot;
-  std::optional<uint64_t> size;
+  std::string name, name_new;
+  api::VolumeCreate create;
   std::chrono::milliseconds delete_after{0};
   cli::VolumeOptions options;
   cli::SpaceValues space;
@@ -34,26 +35,22 @@ struct Values {
 };
 
 int create(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  json.begin_object().put("name", v.name);
-  if (!v.template_name.empty()) json.put("template", v.template_name);
-  if (!v.snapshot.empty()) json.put("parent", v.snapshot);
-  if (v.size) json.put_number("size", *v.size);
-  v.options.put(json);
+  api::VolumeCreate request = v.create;
+  request.name = v.name;
+  request.limits = v.options.limits.wish();
+  request.tags = v.options.parsed_tags();
   if (remote.member() == "any") {
-    json.put("cluster", "any");
+    request.cluster = "any";
     remote.set_member("");
   }
-  return remote.everywhere().create("VolumeCreate", json.end_object().take(),
-                                    fmt::format("volume {} created", v.name), v.call("Volume"),
-                                    v.exist_ok);
+  return remote.everywhere().create(request, fmt::format("volume {} created", v.name),
+                                    v.call("Volume"), v.exist_ok);
 }
 
 int update(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  v.options.put(json.begin_object());
-  return remote.everywhere().change(v.call("VolumeUpdate"), json.end_object().take(),
-                                    fmt::format("volume {} updated", v.name));
+  const api::VolumeUpdate request{
+      .volume = v.name, .limits = v.options.limits.wish(), .tags = v.options.parsed_tags()};
+  return remote.everywhere().change(request, fmt::format("volume {} updated", v.name));
 }
 
 }  // namespace
@@ -88,25 +85,25 @@ int main(int argc, char** argv) {
                                            cli::columns::chains);
   });
   auto& creating = verb("create", "Create a volume.");
-  creating.text("--template", "NAME", v.template_name,
+  creating.text("--template", "NAME", v.create.placement.template_name,
                 "Template that sets how the volume is stored.");
-  creating.text("--snapshot", "NAME", v.snapshot,
+  creating.text("--snapshot", "NAME", v.create.parent,
                 "Create the volume as a clone of this snapshot, stored like the snapshot.");
-  creating.room("--size", v.size,
+  creating.room("--size", v.create.size,
                 "Size, such as 10G (default: the size of the template or snapshot).");
   v.options.add(creating);
   creating.flag("--exist-ok", v.exist_ok,
                 "Succeed if the volume already exists with these settings.");
   creating.check([&]() -> Status {
-    if (!v.template_name.empty() || !v.snapshot.empty()) return {};
+    if (!v.create.placement.template_name.empty() || !v.create.parent.empty()) return {};
     return Error(Code::invalid, "give --template, or --snapshot to make it of one");
   });
   creating.run([&] { return create(remote, v); });
   cli::add_place_verbs(options, remote, v.place);
   auto& renaming = verb("rename", "Rename a volume.").argument("NEW", v.name_new, "New name.");
   renaming.run([&] {
-    return remote.everywhere().change_text(v.call("VolumeUpdate"), "rename", v.name_new,
-                                           fmt::format("volume {} is now {}", v.name, v.name_new));
+    return remote.everywhere().change(api::VolumeUpdate{.volume = v.name, .rename = v.name_new},
+                                      fmt::format("volume {} is now {}", v.name, v.name_new));
   });
   auto& updating = verb("update", "Change the I/O limits and tags of a volume.");
   v.options.add(updating);

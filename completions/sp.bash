@@ -108,6 +108,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-node networks") printf '%s\n' --help ;;
     "sp-node drain-network") printf '%s\n' --end --help ;;
     "sp-node reload") printf '%s\n' --help ;;
+    "sp-node jobs") printf '%s\n' --help ;;
     "sp-node keys") printf '%s\n' --help --own ;;
     "sp-node roles") printf '%s\n' --help ;;
     "sp-node rotate-key") printf '%s\n' --all --help ;;
@@ -297,7 +298,7 @@ _sp_verbs() { # command: its verbs
     sp-grant) echo list serve prepare ;;
     sp-host) echo list add join invite rotate-key remove ;;
     sp-kv) echo list get set unset create delete ;;
-    sp-node) echo list add remove voting raise-level check-stop maintenance networks drain-network reload keys roles rotate-key revoke invite join ;;
+    sp-node) echo list add remove voting raise-level check-stop maintenance networks drain-network reload jobs keys roles rotate-key revoke invite join ;;
     sp-placement) echo list show add remove rename delete ;;
     sp-plan) echo hardware cluster ;;
     sp-replicate) echo key site run status list verify fetch expire serve authorized-keys receive ;;

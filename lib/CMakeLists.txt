@@ -92,7 +92,22 @@ sp_module(backup/stream USES api client)
 sp_module(backup/volumecare USES api)
 sp_module(backup/sites USES stream volumecare)
 
-sp_module(mgmt USES audit sites stream volumecare LIBRARIES cpp-httplib Threads::Threads)
+sp_module(mgmt/planning USES audit sites)
+sp_module(mgmt/requests USES planning LIBRARIES Threads::Threads)
+sp_module(mgmt/system USES requests)
+sp_module(mgmt/jobs USES system)
+sp_module(mgmt/moves USES system)
+sp_module(mgmt/status USES jobs)
+sp_module(mgmt/calls USES status)
+sp_module(mgmt/service USES calls moves)
+sp_module(mgmt/http USES service LIBRARIES cpp-httplib Threads::Threads)
+add_library(sp_mgmt ALIAS sp_http) # all of them, for tests
+
+# The lists of all calls, steps and jobs. The script rewrites its output only if a list has changed.
+file(GLOB_RECURSE mgmt_sources CONFIGURE_DEPENDS mgmt/*.cc)
+add_custom_command(OUTPUT registry.cc DEPENDS registry.cmake ${mgmt_sources}
+  COMMAND ${CMAKE_COMMAND} -DOUTPUT=registry.cc -P ${CMAKE_CURRENT_SOURCE_DIR}/registry.cmake)
+target_sources(sp_service_objects PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/registry.cc)
 
 sp_module(rescue/rebuild USES beacon store)
 sp_module(rescue/extract USES stream store)
@@ -110,13 +125,13 @@ sp_module(tools/bench USES cli vhost)
 sp_module(tools/vcctl USES cli)
 sp_module(tools/replicate USES cli sites LIBRARIES Threads::Threads)
 sp_module(tools/dr USES vcctl replicate)
-sp_module(tools/check USES dr)
-sp_module(tools/stats USES check health LIBRARIES cpp-httplib Threads::Threads)
 sp_module(tools/usage USES cli LIBRARIES cpp-httplib)
+sp_module(tools/check USES dr usage)
+sp_module(tools/stats USES check health LIBRARIES cpp-httplib Threads::Threads)
 sp_module(tools/compat USES cli)
 sp_module(tools/https USES cli LIBRARIES cpp-httplib Threads::Threads)
 
-sp_module(sim USES mgmt rebuild server nvme nvmf iscsi APART workload/journal_load.cc scale/scale_cluster.cc scale/scale_run.cc)
+sp_module(sim USES http rebuild server nvme nvmf iscsi APART workload/journal_load.cc scale/scale_cluster.cc scale/scale_run.cc)
 
 # sp_optimise_less(LEVEL module...): for modules that no read or write of a volume passes through.
 function(sp_optimise_less level)
@@ -131,7 +146,7 @@ function(sp_optimise_less level)
   endforeach()
 endfunction()
 # These go through lists of all volumes or objects.
-sp_optimise_less(-O1 api audit mgmt volumecare extract)
+sp_optimise_less(-O1 api audit planning requests system jobs moves status calls service http volumecare extract)
 # These wait for the control API, or for the modules below them, most of the time.
 sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan drive grant exports offline encryption vcctl replicate dr check stats usage compat https)
 
@@ -150,7 +165,7 @@ endforeach()
 
 # Only these catch a library's exception, or run inside a library that catches one. Anywhere else an exception ends the process, so code that cleans up
 # after it would never run.
-set(catching https api mgmt health cli check stats usage)
+set(catching https api http health cli check stats usage)
 foreach(name ${modules})
   if(NOT name IN_LIST catching)
     target_compile_options(sp_${name}_objects PRIVATE -fno-exceptions)

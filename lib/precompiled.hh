@@ -24,8 +24,6 @@
 #include <variant>
 #include <vector>
 
-#include "api/client.h"
-#include "api/fields.h"
 #include "cluster/map/command.h"
 #include "cluster/member/member.h"
 #include "cluster/wire/connection.h"

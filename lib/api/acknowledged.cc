@@ -6,7 +6,6 @@
 #include <cctype>
 #include <chrono>
 
-#include "api/fields.h"
 #include "platform/base/units.h"
 
 namespace sp::api {
@@ -14,7 +13,7 @@ namespace sp::api {
 namespace {
 
 constexpr size_t acknowledged_key_bytes_max = 1000;
-constexpr uint64_t acknowledged_day_s = 86400, acknowledged_s_max = 3650 * acknowledged_day_s;
+constexpr uint64_t acknowledged_day_s = 86400;
 
 constexpr FindingCode standing_codes[] = {
     FindingCode::disk_errors,   FindingCode::disk_full,    FindingCode::disk_retired,
@@ -36,23 +35,19 @@ int64_t left_ms(const std::string& until, int64_t now_ms) {
   return until_ms.ok() ? static_cast<int64_t>(*until_ms) - now_ms : 0;
 }
 
-std::optional<FindingCode> read_standing_code(Fields& fields) {
-  fields.require("code");
-  const auto given = fields.text("code");
-  if (!given) return std::nullopt;
-  std::string wanted = *given;
+}  // namespace
+
+Result<FindingCode> parse_acknowledged_code(const std::string& text) {
+  std::string wanted = text;
   for (char& c : wanted) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
   std::vector<std::string> all;
   for (const FindingCode code : standing_codes) {
     if (code_text(code) == wanted) return code;
     all.push_back(code_text(code));
   }
-  fields.fault(fmt::format("code: '{}' cannot be acknowledged; these can: {}", given->substr(0, 64),
-                           fmt::join(all, ", ")));
-  return std::nullopt;
+  return Error(Code::invalid, fmt::format("code: '{}' cannot be acknowledged; these can: {}",
+                                          text.substr(0, 64), fmt::join(all, ", ")));
 }
-
-}  // namespace
 
 Findings with_acknowledged(const Findings& findings, const Acknowledged& pairs, int64_t now_ms) {
   Findings shown;
@@ -76,15 +71,12 @@ void Acknowledging::put(Json& json) const {
   json.end_array();
 }
 
-Result<Acknowledging> acknowledge(const Value& request, const Findings& findings,
+Result<Acknowledging> acknowledge(const SpAcknowledge& request, const Findings& findings,
                                   const Acknowledged& pairs, int64_t now_ms) {
-  Fields fields(request);
-  const auto given = read_standing_code(fields);
+  SP_TRY(const FindingCode code, parse_acknowledged_code(request.code));
   // A media error is a warning for a day, and the next one has the same text.
-  const uint64_t usual_s = (given == FindingCode::drive_failing ? 1 : 30) * acknowledged_day_s;
-  Acknowledging made{.seconds = fields.number("seconds", 0, acknowledged_s_max).value_or(usual_s)};
-  SP_CHECK(fields.finish());
-  const FindingCode code = given.value_or(FindingCode::no_quorum);
+  const uint64_t usual_s = (code == FindingCode::drive_failing ? 1 : 30) * acknowledged_day_s;
+  Acknowledging made{.seconds = request.seconds.value_or(usual_s)};
   for (const auto& [key, until] : pairs)
     if (left_ms(until, now_ms) <= 0 ||
         (made.seconds == 0 && key.starts_with(code_text(code) + " ")))

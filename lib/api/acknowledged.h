@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "api/calls/status.h"
 #include "api/findings.h"
 #include "api/value.h"
 
@@ -29,8 +30,8 @@ struct Acknowledging {
   std::vector<std::string> texts;  // of the warnings
   void put(Json& json) const;      // the members of the answer, into an open object
 };
-// `request`: the arguments of SpAcknowledge. `findings`: all that there are now.
-Result<Acknowledging> acknowledge(const Value& request, const Findings& findings,
+// `findings`: all that there are now.
+Result<Acknowledging> acknowledge(const SpAcknowledge& request, const Findings& findings,
                                   const Acknowledged& pairs, int64_t now_ms);
 
 }  // namespace sp::api

@@ -10,6 +10,7 @@
 
 #include "api/client_transport.h"
 #include "api/errors.h"
+#include "api/released_errors.h"
 #include "api/request.h"
 
 namespace sp::api {
@@ -59,6 +60,11 @@ class Watch {
   std::condition_variable ended_;
   bool over_ = false;
   std::thread thread_;
+};
+
+struct RowMembers {
+  std::vector<std::string> members;
+  void fields(Schema& v) { v("members", members); }
 };
 
 // A token may be replaced while a command or service runs. False: the file has no other token.
@@ -187,25 +193,23 @@ Client::Attempt Client::attempt(size_t index, const Question& question, const Ro
     attempt.result = body->take("data");
     return attempt;
   }
-  attempt.result = read_error(index, *error);
+  attempt.result = read_error(index, *error, answer.reason);
   attempt.active = (*error)["active"].text_or_empty();
   // The service has waited for that cluster already, and the other services know no more.
-  if ((*error)["name"].text_or_empty() == names::cluster_unreachable) return attempt;
+  if (attempt.result.error().reason() == Reason::cluster_unreachable) return attempt;
   if ((*error)["transient"].boolean_or_false()) attempt.kind = Attempt::Kind::transient;
   return attempt;
 }
 
-Error Client::read_error(size_t index, const Value& error) const {
-  const ErrorKind* kind = error_kind(error["name"].text_or_empty());
-  const Code code = kind != nullptr ? kind->code : Code::failed;
-  // The service names a token that it knows, and says what is wrong with it.
-  const bool is_unknown = kind != nullptr && kind->name == names::not_authorised &&
-                          !error["descr"].text_or_empty().starts_with("token '");
+Error Client::read_error(size_t index, const Value& error, Reason sent) const {
+  const std::string name = error["name"].text_or_empty();
+  Error received = received_error(name, error["descr"].text_or_empty(), sent);
+  const bool is_unknown = name == names::not_authorised && !names_known_token(received);
   if (is_unknown && !options_.token_file.empty() && !options_.token.starts_with("sp_"))
-    return {code, fmt::format("{} does not know the token in {}: copy that file from a "
-                              "management node, or create a token with sp-token",
-                              name_of(index), options_.token_file)};
-  return {code, error["descr"].text_or_empty()};
+    return {received.code(), fmt::format("{} does not know the token in {}: copy that file from a "
+                                         "management node, or create a token with sp-token",
+                                         name_of(index), options_.token_file)};
+  return received;
 }
 
 // Nothing: none of them could answer now.
@@ -291,6 +295,7 @@ std::string Client::trouble(const Round& round) const {
 
 Error Client::gave_up(const Round& round) const {
   return Error(round.said ? round.said->code() : Code::unreachable, trouble(round))
+      .because(round.said ? round.said->reason() : Reason::none)
       .with(fmt::format("gave up after {} ms", options_.timeout.count()));
 }
 
@@ -314,15 +319,19 @@ void Client::give_notice() {
   options_.notice(fmt::format("no answer from {}; {} answered", names, name_of(next_)));
 }
 
-Result<Value> Client::get(const std::string& call, const std::vector<std::string>& members) {
-  if (members.empty()) return run({call, std::nullopt});
-  Json json;
-  json.begin_object().key("members").begin_array();
-  for (const auto& member : members) json.text(member);
-  return run({call + "?json=" + path_part(json.end_array().end_object().take()), std::nullopt});
+Result<Value> Client::send(const EncodedCall& call) {
+  if (call.is_post) return run({call.path, call.json});
+  SP_ASSERT(call.json.empty() || call.members.empty());
+  const std::string json = call.members.empty() ? call.json : encode(RowMembers{call.members});
+  return run({json.empty() ? call.path : call.path + "?json=" + path_part(json), std::nullopt});
 }
+
+Result<Value> Client::get(const std::string& call, const std::vector<std::string>& members) {
+  return send({.path = call, .members = members});
+}
+
 Result<Value> Client::post(const std::string& call, const std::string& json) {
-  return run({call, json});
+  return send({call, true, json});
 }
 
 }  // namespace sp::api

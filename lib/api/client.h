@@ -6,7 +6,7 @@
 // they are first asked whether they are there (client_lookout.h), with a second of patience, and
 // again while an answer takes long. Busy ones get more patience each time.
 //
-// Errors carry the Code of the answer's name (errors.h): a command's exit code follows from it.
+// Errors carry the Code and the Reason of the answer (errors.h). The Code decides the exit code.
 // Code::unreachable: nobody answered in time. A change that may have been made is not
 // repeated: Code::timed_out, and the message says so.
 #pragma once
@@ -18,8 +18,8 @@
 #include <string>
 #include <vector>
 
+#include "api/call.h"
 #include "api/client_lookout.h"
-#include "api/value.h"
 #include "platform/io/net.h"
 
 namespace sp::api {
@@ -43,6 +43,13 @@ class Client {
  public:
   explicit Client(ClientOptions options) : options_(std::move(options)) {}
 
+  // A call of api/calls, with its typed answer.
+  template <class Request>
+  Result<AnswerOf<Request>> call(Request request) {
+    return decode_answer<AnswerOf<Request>>(Request::call, send(encode_call(std::move(request))));
+  }
+  Result<Value> send(const EncodedCall& call);  // the answer's "data"
+
   // `call`: name and arguments, each argument passed through path_part(). The answer's "data".
   // `members`: of the rows of a list only these, where the call can (sp-api(7)); empty: all.
   Result<Value> get(const std::string& call, const std::vector<std::string>& members = {});
@@ -61,7 +68,7 @@ class Client {
   std::optional<Result<Value>> ask_all(const Question& question, Round& round);
   std::optional<size_t> take_present(std::vector<size_t>& order, Round& round);
   Attempt attempt(size_t index, const Question& question, const Round& round);
-  Error read_error(size_t index, const Value& error) const;
+  Error read_error(size_t index, const Value& error, Reason sent) const;
   std::string trouble(const Round& round) const;
   Error gave_up(const Round& round) const;
   std::string name_of(size_t index) const;

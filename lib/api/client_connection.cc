@@ -4,6 +4,7 @@
 #include <netinet/tcp.h>
 
 #include <climits>
+#include "api/errors.h"
 
 namespace sp::api {
 
@@ -128,7 +129,9 @@ HttpAnswer ClientConnection::ask(const io::Address& address, const HttpQuestion&
   if (!client.process_request(stream, request, response, !channel_.is_encrypted(), error))
     return {Outcome::lost};
   if (response.get_header_value("Connection") != "close") asked_at_ = begun;
-  return {Outcome::answered, response.status, std::move(response.body)};
+  return {.status = response.status,
+          .body = std::move(response.body),
+          .reason = reason_of_word(response.get_header_value(reason_header))};
 }
 
 void ClientConnection::interrupt() {

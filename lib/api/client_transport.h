@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "api/http_keyring.h"
+#include "platform/base/reason.h"
 #include "platform/io/net.h"
 
 namespace sp::api {
@@ -47,9 +48,10 @@ struct HttpAnswer {
   Outcome outcome = Outcome::answered;
   int status = 0;
   std::string body{};
-  std::string why{};        // with `untrusted`: the reason, and what to do
-  NodeId node = 0;          // that vouches for the peer; 0 in clear text
-  std::string authority{};  // of the peer, in PEM
+  std::string why{};             // with `untrusted`: the reason, and what to do
+  NodeId node = 0;               // that vouches for the peer; 0 in clear text
+  std::string authority{};       // of the peer, in PEM
+  Reason reason = Reason::none;  // of the header Sp-Reason
 
   bool ok() const { return outcome == Outcome::answered; }
   std::string failure() const;  // for people, unless ok()

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "platform/base/result.h"
+#include "platform/base/reason.h"
 
 namespace sp::api {
 
@@ -14,9 +14,11 @@ struct ErrorKind {
   Code code;
   int http_status;
   bool transient;  // the same request may succeed later
+  Reason reason = Reason::none;
 };
 
 const ErrorKind& error_kind(Code code);              // for an Error of the system
+const ErrorKind& error_kind(const Error& error);     // by its Reason, or else by its Code
 const ErrorKind* error_kind(std::string_view name);  // nullptr: unknown
 
 namespace names {
@@ -33,6 +35,17 @@ inline constexpr std::string_view invalid_param = "invalidParam",
                                   cluster_unreachable = "clusterUnreachable",
                                   not_member = "notMember";
 }  // namespace names
+
+// An Error that clients see under this name, which is one of `names`.
+Error error_named(std::string_view name, std::string description);
+
+// The HTTP header that has the Reason of an error as a word, if its name does not imply the Reason.
+inline constexpr char reason_header[] = "Sp-Reason";
+std::string_view reason_word(Reason reason);   // empty: the header is not sent
+Reason reason_of_word(std::string_view word);  // Reason::none for an unknown word
+
+// The Error for the "name" and "descr" of an answer. `sent` is the Reason of its header.
+Error received_error(std::string_view name, std::string description, Reason sent = Reason::none);
 
 // {"error":{"name","descr","transient"}}; with `active` (where the active management service
 // listens) when not empty.

@@ -10,6 +10,7 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/global_id.h"
 #include "cluster/map/target_rules.h"
+#include "platform/base/reason.h"
 #include "platform/base/units.h"
 
 namespace sp::api {
@@ -121,7 +122,7 @@ Fields::Fields(const Value& object) : object_(object) {
 }
 
 const Value* Fields::find(std::string_view key) {
-  known_.emplace(key);
+  if (!allows_unknown_) known_.emplace(key);
   const Value& value = object_[key];
   return value.is_null() ? nullptr : &value;
 }
@@ -160,7 +161,7 @@ std::optional<std::string> Fields::name_or_none(std::string_view key, NameKind k
   return none ? std::nullopt : name(key, kind);
 }
 
-std::string Fields::choice(std::string_view key, std::initializer_list<std::string_view> words) {
+std::string Fields::choice(std::string_view key, const std::vector<std::string_view>& words) {
   const auto word = text(key);
   if (!word) return "";
   if (std::find(words.begin(), words.end(), *word) != words.end()) return *word;
@@ -268,7 +269,7 @@ std::map<std::string, std::string> Fields::tags(std::string_view key) {
 
 Status Fields::finish() {
   for (const auto& [name, value] : object_.members()) {
-    if (known_.find(name) == known_.end())
+    if (!allows_unknown_ && known_.insert(name).second)
       fault(fmt::format("{} is not a member of this request", name.substr(0, 64)));
   }
   if (faults_.empty()) return {};
@@ -316,7 +317,8 @@ Result<const map::Volume*> find_row(const map::Map& map, VolumeNames& names, std
                                     NameKind kind) {
   const std::string_view what = kind == NameKind::snapshot ? "snapshot" : "volume";
   const auto missing = [&] {
-    return Error(Code::not_found, fmt::format("{} '{}' does not exist", what, name.substr(0, 200)));
+    return Error(Code::not_found, fmt::format("{} '{}' does not exist", what, name.substr(0, 200)))
+        .because(Reason::unknown_name);
   };
   const map::Volume* const row = find_any_row(map, names, name);
   if (row != nullptr && map::has_departed(map, *row))

@@ -2,7 +2,6 @@
 // collected; finish() reports all of them, and members that nobody asked for. Also the forms of
 // names and of global ids (sp-api(7)).
 #pragma once
-#include <initializer_list>
 #include <map>
 #include <optional>
 #include <set>
@@ -28,7 +27,7 @@ class Fields {
   std::optional<std::string> text(std::string_view key);
   std::optional<std::string> name(std::string_view key, NameKind kind);
   std::optional<std::string> name_or_none(std::string_view key, NameKind kind);  // "" is none
-  std::string choice(std::string_view key, std::initializer_list<std::string_view> words);  // or ""
+  std::string choice(std::string_view key, const std::vector<std::string_view>& words);  // or ""
   // Numbers may stand in quotes, here and below.
   std::optional<uint64_t> number(std::string_view key, uint64_t min, uint64_t max);
   std::optional<bool> boolean(std::string_view key);
@@ -37,6 +36,7 @@ class Fields {
   struct Limit {
     uint64_t whole = 0;
     uint32_t thousandths = 0;  // beside it
+    bool operator==(const Limit&) const = default;
   };
   std::optional<Limit> limit(std::string_view key);  // "-": 0, unlimited
   std::optional<std::vector<uint16_t>> ids(std::string_view key, uint64_t max);
@@ -55,14 +55,18 @@ class Fields {
   // Known to the API, and of no effect here when it has any of the values that the other calls give
   // as "nothing".
   void ignore(std::string_view key) { find(key); }
-  Status finish();
+  void wrong(std::string_view key, std::string_view expected);
+  void allow_unknown() { allows_unknown_ = true; }
+  bool allows_unknown() const { return allows_unknown_; }
+  const Value& object() const { return object_; }
+  Status finish();  // may be repeated
 
  private:
-  void wrong(std::string_view key, std::string_view expected);
   const Value& object_;
   std::set<std::string, std::less<>> known_;
   std::vector<std::string> faults_;
   size_t missing_ = 0;  // of them
+  bool allows_unknown_ = false;
 };
 
 // As map/global_id.h says.

@@ -6,6 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "platform/base/reason.h"
+
 namespace sp::api {
 
 // What another member of the system states about its request (sp-system(7)).
@@ -42,6 +44,7 @@ struct Response {
   std::string active{};  // with `notActive`: where the active service listens
   bool careful = false;  // the request was taken by the careful rules
   std::vector<std::string> active_elsewhere{};  // the same service on its other networks
+  Reason reason = Reason::none;                 // of an error
 };
 
 inline constexpr std::string_view path_prefix = "/ctrl/1.0/";

@@ -51,21 +51,20 @@ using Actors = std::vector<std::pair<std::string, std::unique_ptr<Actor>>>;
 Actors actors_of(Cluster& cluster, const Knobs& knobs, const RunOptions& options) {
   const auto beside = [&](Knob knob) { return works_beside(knobs) ? knobs.number(knob) : 0; };
   const auto pause = [&](Knob knob) { return milliseconds(knobs[knob]); };
-  const Photographer::Options cameras{beside(Knob::cameras), pause(Knob::camera_ms),
-                                      knobs.number(Knob::album), options.seed};
+  const PhotographerOptions cameras{pause(Knob::camera_ms), knobs.number(Knob::album),
+                                    options.seed};
   const CodingAdmin::Options coding{knobs.number(Knob::coding), knobs.number(Knob::coding_after_ms),
                                     knobs.number(Knob::coding_ms),
                                     knobs[Knob::beyond] == beyond_copies};
   using std::make_unique;
   Actors all;
-  all.emplace_back(
-      "an administrator",
-      make_unique<Administrators>(cluster, knobs.number(Knob::admins), pause(Knob::admin_ms)));
-  all.emplace_back("a photographer", make_unique<Photographer>(cluster, cameras));
-  all.emplace_back("a move",
-                   make_unique<Relocator>(cluster, beside(Knob::movers), pause(Knob::mover_ms)));
+  all.emplace_back("an administrator",
+                   make_administrators(cluster, knobs.number(Knob::admins), pause(Knob::admin_ms)));
+  for (uint32_t number = 0; number < beside(Knob::cameras); ++number)
+    all.emplace_back("a photographer", make_photographer(cluster, cameras, number));
+  all.emplace_back("a move", make_relocator(cluster, beside(Knob::movers), pause(Knob::mover_ms)));
   all.emplace_back("a calendar",
-                   make_unique<Calendar>(cluster, beside(Knob::dated), beside(Knob::reprieves)));
+                   make_calendar(cluster, beside(Knob::dated), beside(Knob::reprieves)));
   all.emplace_back("VolumeCare", make_unique<Caretakers>(cluster, beside(Knob::care) != 0));
   all.emplace_back("the run", make_unique<HealingAdmin>(cluster, beside(Knob::heal_s),
                                                         knobs.number(Knob::move_mib)));

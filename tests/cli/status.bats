@@ -22,6 +22,8 @@ start_mgmt() {
   for _ in $(seq 20); do
     port=$((10000 + RANDOM % 10000))
     sed -i "s/^port = .*/port = $port/" "$SP_CONFIG"
+    sed -i '/^beacon_port = /d' "$SP_CONFIG"
+    echo "beacon_port = $((port + 10000))" >>"$SP_CONFIG"
     sp-mgmt >"$BATS_TEST_TMPDIR/mgmt.log" 2>&1 &
     mgmt=$!
     while kill -0 "$mgmt" 2>/dev/null; do
@@ -32,7 +34,7 @@ start_mgmt() {
   cat "$BATS_TEST_TMPDIR/mgmt.log"
   return 1
 }
-teardown() { if [ -n "${mgmt:-}" ]; then kill "$mgmt"; wait "$mgmt" || true; fi; }
+teardown() { for pid in ${mgmt:-} ${beacon:-}; do kill "$pid"; wait "$pid" || true; done; }
 
 @test "without a beacon the status is critical, says which one is missing, and where to read on" {
   start_mgmt
@@ -51,4 +53,15 @@ teardown() { if [ -n "${mgmt:-}" ]; then kill "$mgmt"; wait "$mgmt" || true; fi;
   run sp-status
   assert_failure 8
   assert_output --partial "does not know the token in $BATS_TEST_TMPDIR/token"
+}
+
+@test "sp-node jobs lists the background jobs for people and for programs" {
+  start_mgmt
+  sp-beacon --bootstrap >"$BATS_TEST_TMPDIR/beacon.log" 2>&1 &
+  beacon=$!
+  run sp-node jobs
+  assert_success
+  assert_line --regexp '^JOB +RUNNING +FAILING +FAILURES +FAILED_AT +LAST_ERROR$'
+  assert_line --regexp '^[a-z].* (yes|no) +no +0 +-'
+  sp-node jobs --json | jq -e '.[0] | keys_unsorted == ["name", "running", "failing", "failures", "lastError", "lastErrorMs"]'
 }

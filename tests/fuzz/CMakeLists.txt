@@ -56,12 +56,12 @@ sp_fuzz(saved SOURCES storage/store/saved_index.cc storage/store/recovery_saved.
 sp_fuzz(stream SOURCES backup/stream/stream_format.cc USES stream)
 sp_fuzz(sections SOURCES backup/volumecare/sections.cc backup/volumecare/policy.cc backup/volumecare/retention.cc backup/sites/dr_plan.cc USES sites)
 sp_fuzz(config SOURCES tools/cli/config.cc tools/cli/config_parse.cc USES cli)
-sp_fuzz(api SOURCES api/value.cc api/fields.cc mgmt/context.cc mgmt/policy.cc mgmt/views.cc mgmt/snapshot_names.cc mgmt/take_snapshots.cc mgmt/calls.cc
+sp_fuzz(api SOURCES api/value.cc api/fields.cc mgmt/requests/context.cc mgmt/planning/policy.cc mgmt/planning/views.cc mgmt/planning/snapshot_names.cc mgmt/requests/take_snapshots.cc mgmt/service/dispatch.cc
   mgmt/calls/attachments.cc mgmt/calls/buckets.cc mgmt/calls/cluster.cc mgmt/calls/disks.cc mgmt/calls/nodes.cc mgmt/calls/snapshots.cc mgmt/status/status.cc
-  mgmt/prefixes.cc mgmt/calls/vags.cc mgmt/calls/otherwise.cc backup/volumecare/site_config.cc mgmt/calls/locations.cc mgmt/calls/backups.cc mgmt/calls/remote.cc
+  mgmt/planning/prefixes.cc mgmt/calls/vags.cc mgmt/calls/otherwise.cc backup/volumecare/site_config.cc mgmt/calls/locations.cc mgmt/calls/backups.cc mgmt/calls/remote.cc
   mgmt/calls/templates.cc mgmt/calls/volume_changes.cc mgmt/calls/volumes.cc mgmt/jobs/expiry.cc mgmt/calls/premises.cc
   mgmt/calls/page.cc mgmt/calls/page_care.cc mgmt/calls/page_series.cc mgmt/calls/page_volumes.cc
-  mgmt/calls/shares.cc mgmt/calls/iscsi.cc mgmt/calls/iscsi_changes.cc mgmt/calls/target_exports.cc mgmt/calls/target_portals.cc mgmt/target_steps.cc api/target_words.cc
+  mgmt/calls/shares.cc mgmt/calls/iscsi.cc mgmt/calls/iscsi_changes.cc mgmt/calls/target_exports.cc mgmt/calls/target_portals.cc mgmt/calls/target_steps.cc api/target_words.cc
   USES mgmt state RIG unit/mgmt/fake_member.cc)
 sp_fuzz(http SOURCES mgmt/http/server.cc api/http_lobby.cc api/value.cc USES mgmt)
 sp_fuzz(site SOURCES backup/sites/link.cc backup/sites/server.cc backup/sites/server_intake.cc backup/sites/server_lookup.cc backup/sites/arrival.cc backup/sites/quota.cc backup/sites/home.cc

@@ -12,15 +12,15 @@
 #include "cluster/map/system_rules.h"
 #include "cluster/wire/memory_key_store.h"
 #include "fuzz/parsers.h"
-#include "mgmt/api.h"
-#include "mgmt/calls.h"
+#include "mgmt/requests/api.h"
+#include "mgmt/service/dispatch.h"
 #include "mgmt/system/links.h"
 #include "unit/mgmt/target_rules.h"
 
 namespace {
 
 using namespace sp;
-using namespace sp::api;
+using namespace sp::mgmt;
 using sp::test::require;
 
 constexpr size_t requests_max = 16;
@@ -41,7 +41,7 @@ size_t call_of(std::string_view method, std::string_view path) {
 }
 
 // News and steps come from another member of the system, and have no token.
-std::shared_ptr<std::optional<Response>> start(api::test::Bench& bench, const std::string& method,
+std::shared_ptr<std::optional<Response>> start(mgmt::test::Bench& bench, const std::string& method,
                                                const std::string& path, const std::string& json) {
   const map::Map& map = bench.member.row;
   const auto peers = map::peers_of(map.system_members, map.cluster.id);
@@ -58,7 +58,7 @@ std::shared_ptr<std::optional<Response>> start(api::test::Bench& bench, const st
   return answer;
 }
 
-void request(api::test::Bench& bench, std::string_view input) {
+void request(mgmt::test::Bench& bench, std::string_view input) {
   const size_t line_end = std::min(input.find('\n'), input.size());
   const std::string_view line = input.substr(0, line_end);
   const size_t space = std::min(line.find(' '), line.size());
@@ -109,18 +109,18 @@ std::shared_ptr<wire::KeyStore> lose_secret_key(map::Map& map) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::string_view input(reinterpret_cast<const char*>(data), std::min<size_t>(size, 65536));
-  api::test::Bench bench;
+  mgmt::test::Bench bench;
   bench.member.row.cluster.feature_level = map::level_of_systems;
   for (const NodeId node : {1, 2, 3})
     bench.member.row.node_keys[node] = {
         .node = node,
         .key = crypto::KeyPair(crypto::Key{static_cast<std::byte>(node)}).public_key().text()};
   for (const auto protocol : {map::Protocol::iscsi, map::Protocol::nfs})
-    for (const NodeId node : {1, 2}) api::test::start_target(bench.member.row, protocol, node);
+    for (const NodeId node : {1, 2}) mgmt::test::start_target(bench.member.row, protocol, node);
   for (const auto& [id, service] : bench.member.row.services)
     bench.member.report_list.emplace_back(member::ServiceReport{id}).report.news.requests.is_told =
         true;
-  api::ApiOptions options{{ServiceKind::mgmt, 1, 1}, "secret-token", 7, bench.stored};
+  mgmt::ApiOptions options{{ServiceKind::mgmt, 1, 1}, "secret-token", 7, bench.stored};
   options.keep_deleted = std::chrono::hours(1);
   if (input.starts_with("POST SpSecretKeyRecover"))
     options.access.node_keys = lose_secret_key(bench.member.row);
@@ -129,7 +129,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     bench.member.row.shadows["twice"] = {"twice", 0xb0};
     options.access.links = std::make_shared<DeadLinks>(bench.world);
   }
-  bench.api = api::Api::make(bench.host.host(), bench.member, std::move(options));
+  bench.api = mgmt::Api::make(bench.host.host(), bench.member, std::move(options));
   for (size_t i = 0; i < requests_max && (i == 0 || !input.empty()); ++i) {
     constexpr std::string_view between = "\n;\n";
     const size_t end = std::min(input.find(between), input.size());

@@ -21,9 +21,9 @@ void require(bool condition) {
 }
 
 // Answered on the thread of HTTP: there is no reactor, and nothing here needs one.
-const api::HttpServer& server() {
-  static const std::unique_ptr<api::HttpServer> made = [] {
-    auto started = api::HttpServer::start(
+const mgmt::HttpServer& server() {
+  static const std::unique_ptr<mgmt::HttpServer> made = [] {
+    auto started = mgmt::HttpServer::start(
         {"127.0.0.1", 0}, [](Callback<void()> work) { work(); },
         [](const api::Request& request, Callback<void(api::Response)> done) {
           require(request.json.size() <= limits::api_json_bytes_max);

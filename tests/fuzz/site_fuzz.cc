@@ -21,19 +21,9 @@ constexpr std::string_view verbs[] = {"hello",  "have", "receive", "name", "aban
                                       "expire", "list", "kin",     "give", "digest"};
 std::set<std::string, std::less<>> answered_well;
 
-class FakeHome final : public Home {
+class FakeHome final : public api::AsyncClient, public Home {
  public:
-  explicit FakeHome(api::test::Bench& bench)
-      : Home(
-            bench.host.host(),
-            [&bench](const std::string& call, const auto& json, const Gives<api::Value>& answered) {
-              bench.api->handle(
-                  {json ? "POST" : "GET", "/ctrl/1.0/" + call, json.value_or(""), "secret-token"},
-                  [answered = answered](const api::Response& response) {
-                    answered(value_of(response));
-                  });
-            }),
-        bench_(bench) {
+  explicit FakeHome(mgmt::test::Bench& bench) : Home(bench.host.host(), *this), bench_(bench) {
     bench.member.changed = [this] {
       bench_.api->map_changed();
       changed();
@@ -47,14 +37,23 @@ class FakeHome final : public Home {
   int64_t now_s() const override { return bench_.member.time().now_ms / 1000; }
   bool holds(VolumeId) const override { return false; }
   bool holds_any() const override { return false; }
-  void attach(VolumeId volume, map::Rights, Gives<std::unique_ptr<Attached>> attached) override {
+  Task<Result<api::Value>> send(api::EncodedCall request) override {
+    auto response = Task<api::Response>::from_callback([&](auto resolve) {
+      bench_.api->handle({request.is_post ? "POST" : "GET", "/ctrl/1.0/" + request.path,
+                          request.json, "secret-token"},
+                         resolve);
+    });
+    co_await response;
+    SP_AWAIT_DONE(io::next_turn(host().reactor));
+    co_return value_of(response.value());
+  }
+  Task<Result<std::unique_ptr<Attached>>> attach(VolumeId volume, map::Rights) override {
     const map::Volume* const found = row(volume);
     require(found == nullptr || api::is_shared_with(*found, "berlin"));
     const uint64_t size = found == nullptr ? 0 : found->size_bytes;
-    host().reactor.post([this, size, attached = std::move(attached)] {
-      if (size == 0 || size > 1u << 30) return attached(Error(Code::no_space, "not here"));
-      attached(std::unique_ptr<Attached>(std::make_unique<InMemory>(host(), size)));
-    });
+    SP_AWAIT_DONE(io::next_turn(host().reactor));
+    if (size == 0 || size > 1u << 30) co_return Error(Code::no_space, "not here");
+    co_return std::make_unique<InMemory>(host(), size);
   }
 
  private:
@@ -68,7 +67,7 @@ class FakeHome final : public Home {
     if (response.status == 200) return body.take("data");
     return Error(response.status == 404 ? Code::not_found : Code::refused, response.body);
   }
-  api::test::Bench& bench_;
+  mgmt::test::Bench& bench_;
 };
 
 // A pause behind each piece lets its answer come.
@@ -144,7 +143,7 @@ std::deque<std::string> session_of(std::string_view input, std::vector<std::stri
   return pieces;
 }
 
-void furnish(api::test::Bench& bench) {
+void furnish(mgmt::test::Bench& bench) {
   map::Map& map = bench.member.row;
   map.cluster.id = 1;
   map.cluster.feature_level = map::level_of_trash;
@@ -157,19 +156,18 @@ void furnish(api::test::Bench& bench) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  api::test::Bench bench;
+  mgmt::test::Bench bench;
   furnish(bench);
   const auto before = bench.member.row.volumes;
   std::vector<std::string> asked;
   std::string heard;
-  bool over = false;
   FakeHome home(bench);
   const std::string_view input(reinterpret_cast<const char*>(data), std::min<size_t>(size, 65536));
-  const Server server(home, "berlin",
-                      {std::make_unique<Pieces>(home.host(), session_of(input, asked)),
-                       std::make_unique<Heard>(home.host(), heard)},
-                      [&over](const Status&) { over = true; });
-  require(bench.world.run_until([&over] { return over; }, std::chrono::minutes(10)));
+  Server server(home, "berlin",
+                {std::make_unique<Pieces>(home.host(), session_of(input, asked)),
+                 std::make_unique<Heard>(home.host(), heard)});
+  require(
+      bench.world.run_until([&] { return server.session().is_done(); }, std::chrono::minutes(10)));
   for (size_t i = 0; i < asked.size(); ++i)
     if (heard.find(fmt::format("good {:08x} ", i + 1)) != std::string::npos)
       answered_well.insert(asked[i]);

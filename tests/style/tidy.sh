@@ -103,7 +103,7 @@ only_in() { # header pattern, path patterns
 only_in 'liburing' '^lib/platform/io/.*uring' '^lib/access/attach/ublk'
 only_in 'sqlite3' '^lib/consensus/state/'
 only_in 'openssl' '^lib/api/http_(certificate|channel)\.cc' '^lib/platform/crypto/.*\.cc' '^lib/cluster/wire/.*\.cc'
-only_in 'httplib' '^lib/api/.*\.cc' '^lib/mgmt/http/.*\.cc' '^lib/api/http_front\.h' '^lib/tools/usage/form_post\.cc' '^lib/tools/stats/http_linux\.cc'
+only_in 'httplib' '^lib/api/.*\.cc' '^lib/mgmt/http/.*\.cc' '^lib/api/http_front\.h' '^lib/tools/usage/http_client\.cc' '^lib/tools/stats/http_linux\.cc'
 only_in 'nlohmann' ^lib/api/
 only_in 'CLI/' '^lib/tools/cli/.*\.cc'
 only_in 'toml' '^lib/tools/cli/.*\.cc'
@@ -116,7 +116,7 @@ only_in 'tsl/' '^lib/platform/base/flat_map\.h'
 # --- nothing above io touches the outside world -----------------------------------------------------
 # Below the seam by nature: the real half of io, the device drivers of attach, *_linux.cc files, the threads of the HTTP library.
 seam=$(any_of ^lib/platform/io/linux/{real,kernel,uring,epoll,disk_threads,memory_disk,fd_watch,file_lock} ^lib/access/attach/{fuse,ublk,nbd_kernel,loop,device} \
-  ^lib/api/{http,client} ^lib/mgmt/{http/,gate} ^lib/tools/{cli,volume,admin,drive,offline}/ ^lib/tools/bench/bench_ \
+  ^lib/api/{http,client} ^lib/mgmt/{http/,requests/gate} ^lib/tools/{cli,volume,admin,drive,offline}/ ^lib/tools/bench/bench_ \
   ^lib/tools/exports/{attach_serving,share_verbs,target_service} '^lib/[a-z/]+/[a-z_]+_linux')
 banned() { # pattern, replacement
   while IFS=: read -r file line text; do
@@ -149,7 +149,17 @@ everywhere '(^|[^_a-zA-Z])assert\(' 'use SP_ASSERT: assertions stay on'
 everywhere '[^_a-zA-Z.>:]exit\(|std::(exit|quick_exit)' 'return a Result; main turns it into an exit code'
 everywhere 'TODO|FIXME|XXX' 'name what is missing in an issue, and build it'
 everywhere '\bthrow\b|\bcatch \(\.\.\.\)' 'errors are Results; catch a library by its own exception type'
-everywhere 'co_await[^;]*(\{[^}]|\[[=a-z&])' 'build aggregates and closures on the line before (g++ 12 destroys them twice)'
+only_at() { # pattern, replacement, path patterns
+  local places
+  places=$(any_of "${@:3}")
+  while IFS=: read -r file line _; do
+    [[ $file =~ $places ]] || fault "$file:$line: $2"
+  done < <(sources 'lib/*' 'cmd/*' | grep -E '\.(h|cc)$' | xargs grep -nE "$1" /dev/null | grep -vE ':[0-9]+: *//')
+}
+everywhere 'co_await[^;]*(\{[^}]|\[[=a-z&])' 'use SP_AWAIT: g++ 12 destroys temporaries of this expression twice'
+only_at 'co_(await|return)|SP_AWAIT' 'the data path uses callbacks, because a task allocates memory' \
+  ^lib/platform/{base/task,io/waits} ^lib/{api,backup,mgmt,sim,tools}/
+only_at 'message\(\)(\.(r?find|starts_with|ends_with)\(| [=!]= )"' 'branch on the Reason of an error, not on its text' ^lib/api/released_errors
 while IFS=: read -r file line _; do
   fault "$file:$line: __FILE__ may name another checkout: use source_tree() of tests/source_tree.h"
 done < <(sources 'tests/*.cc' 'tests/*.h' | xargs grep -n __FILE__ /dev/null | grep -vE ':[0-9]+: *//')

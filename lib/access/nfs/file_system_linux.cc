@@ -13,6 +13,7 @@
 
 #include "access/nfs/ganesha_config.h"
 #include "cluster/map/share_options.h"
+#include "platform/base/reason.h"
 #include "platform/os/os_linux.h"
 
 namespace sp::share {
@@ -60,7 +61,8 @@ Status write_back_all(const std::string& folder) {
 
 // No other node would do better.
 Error refused_for_good(const std::string& why) {
-  return {Code::refused, std::string(map::hopeless_share) + why};
+  return Error(Code::refused, std::string(map::hopeless_share) + why)
+      .because(Reason::hopeless_share);
 }
 
 // ganesha walks these as root, and follows links. It makes only folders and plain files there.

@@ -5,6 +5,7 @@
 #include "access/target/addresses.h"
 #include "cluster/map/share_options.h"
 #include "platform/base/limits.h"
+#include "platform/base/reason.h"
 
 namespace sp::share {
 
@@ -203,7 +204,7 @@ void Keeper::hand_on() {
 void Keeper::failed(const char* what, const Error& why) {
   if (leaving_ && abandoned_ && stage_ < Stage::attached) return;
   silence();
-  if (!leaving_ && why.message().starts_with(map::hopeless_share)) {
+  if (!leaving_ && why.reason() == Reason::hopeless_share) {
     hopeless_ = true;
     return complain(why.message());
   }

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "api/calls/snapshots.h"
+#include "api/calls/volumes.h"
 #include "api/fields.h"
 #include "api/template_tag.h"
 #include "backup/stream/catalogue.h"
@@ -47,245 +49,198 @@ std::string name_here(const std::string& site, const Naming& naming, bool plain)
   return replicate::name_beside(name, plain ? "" : "." + head.snapshot);
 }
 
-std::string group_of(Home& home, const std::string& site, const std::vector<Naming>& all,
-                     bool plain) {
-  api::Json json;
-  json.begin_object().key("volumes").begin_array();
+Task<Status> snapshot_landings(Home& home, const std::string& site, const std::vector<Naming>& all,
+                               bool plain) {
+  std::vector<api::VolumesGroupSnapshot::Item> items;
   for (const Naming& naming : all) {
     Pairs tags = naming.tags;
     tags[api::site_tag::origin] = naming.landed.head.snapshot;
     tags[api::site_tag::from] = site;
     tags.insert(naming.landed.head.tags.begin(), naming.landed.head.tags.end());
-    json.begin_object().put("volume", home.path_of(naming.landed.volume));
-    put_pairs(json.put("name", name_here(site, naming, plain)), "tags", tags);
-    json.end_object();
+    items.push_back({home.path_of(naming.landed.volume), name_here(site, naming, plain), tags});
   }
-  return json.end_array().end_object().take();
+  return home.change(api::VolumesGroupSnapshot{.volumes = std::move(items)});
 }
 
-// A volume that stays is found by the next session.
-void remove_landings(Home& home, const std::vector<Naming>& all, const Done& done) {
-  const auto left = std::make_shared<size_t>(all.size());
-  for (const Naming& naming : all)
-    home.remove_volume(naming.landed.volume, [left, done](const Status&) {
-      if (--*left == 0) done({});
-    });
+using Record = replicate::StreamReader::Record;
+
+Result<Token> token_of(const map::Volume* landing) {
+  return Token::parse(landing == nullptr ? "" : api::tag_of(*landing, replicate::token_tag));
 }
+
+Task<Status> create_landing(Home& home, const Intake& intake, const Head& head) {
+  api::VolumeCreate create{.name = replicate::landing_name(intake.site + ":" + head.snapshot)};
+  std::string& template_name = create.placement.template_name;
+  if (head.base.empty()) {
+    template_name = intake.template_name.empty() ? head.template_name : intake.template_name;
+    if (template_name.empty()) return Error(Code::invalid, "the stream names no template");
+    create.size = head.size_bytes;
+  } else {
+    const map::Volume* const base =
+        home.snapshot(head.base, SP_PLANTED_BUG(sites_builds_on_any_snapshot) ? "" : intake.site);
+    if (base == nullptr)
+      return Error(Code::stale,
+                   fmt::format("'{}' is a difference to a snapshot that is not here", head.name));
+    create.parent = home.path_of(base->id);
+    template_name = base->template_name;
+  }
+  create.tags = {{replicate::token_tag, Token{head.snapshot, head.base, 0}.text()},
+                 {api::site_tag::from, intake.site}};
+  if (!intake.sender.empty()) create.tags[api::site_tag::sender] = intake.sender;
+  return io::with_context("make a volume to receive in", home.change(std::move(create)));
+}
+
+// Finds or creates the volume that receives the stream. Yields how far it is complete.
+Task<Result<uint64_t>> prepare_landing(Home& home, Intake& intake, Head& head) {
+  const map::Volume* const there = home.landing(head.snapshot, intake.site);
+  SP_CO_CHECK(intake.admit(head, there == nullptr));
+  const auto token = token_of(there);
+  const bool was_resized = token.ok() && token->offset != 0 && there->size_bytes != head.size_bytes;
+  // The next attempt then finds nothing here, and begins at 0.
+  if (was_resized && head.start != 0) {
+    SP_AWAIT_CHECK(home.remove_volume(there->id));
+    co_return Error(
+        Code::stale,
+        fmt::format("the volume that receives '{}' was resized, so the transfer begins again",
+                    head.name));
+  }
+  const bool goes_on =
+      token.ok() && !was_resized && !map::may_have_lost_data(home.map(), *there) &&
+      (token->base == head.base || SP_PLANTED_BUG(sites_goes_on_with_another_base));
+  const uint64_t complete = goes_on ? token->offset : 0;
+  if (head.start > complete && !SP_PLANTED_BUG(sites_takes_stream_with_gap))
+    co_return Error(Code::stale,
+                    fmt::format("the stream of '{}' begins at {}, and what is here ends at {}",
+                                head.name, format_size(head.start), format_size(complete)));
+  if (goes_on) {
+    SP_PROBE(sites_landing_used_again);
+  } else {
+    if (there != nullptr) SP_AWAIT_CHECK(home.remove_volume(there->id));
+    SP_AWAIT_CHECK(create_landing(home, intake, head));
+  }
+  co_return complete;
+}
+
+struct LandingWriter {
+  Task<Status> write_all(replicate::StreamReader& reader, std::string template_name) {
+    Task<> marking;
+    while (true) {
+      SP_AWAIT_VALUE(const Result<Record> record, reader.next());
+      if (!record.ok()) {
+        SP_PROBE(sites_stream_breaks_off);
+        if (record.error().code() == Code::closed && SP_PLANTED_BUG(sites_names_what_broke_off))
+          co_return {};
+        co_return record.error();
+      }
+      if (record->type == replicate::RecordType::end) break;
+      const bool is_data = record->type == replicate::RecordType::data;
+      if (SP_PLANTED_BUG(sites_notes_what_is_not_written)) given = record->offset + record->size;
+      if (is_data && intake.pay) SP_AWAIT_CHECK(intake.pay(template_name, record->size));
+      if (!fill) {  // only what has changed needs an attachment
+        SP_AWAIT(attached, home.attach(landed.volume, map::Rights::read_write));
+        fill.emplace(home.host(), attached->device());
+        marking = keep_marking();
+      }
+      if (is_data) {
+        fill->write(record->offset, record->content, 0, record->size);
+        landed.content_bytes += record->size;
+      } else {
+        fill->zero(record->offset, record->size);
+      }
+      given = record->offset + record->size;
+      SP_AWAIT_CHECK(fill->ready());
+    }
+    given = landed.head.size_bytes;
+    co_return {};
+  }
+
+  Task<> keep_marking() {
+    while (true) {
+      SP_AWAIT_DONE(io::delay(home.host().reactor, mark_interval));
+      if (complete_to() > marked) SP_AWAIT_DONE(mark());
+    }
+  }
+
+  // If it fails, a later transfer repeats some work.
+  Task<> mark() {
+    marked = std::max(marked, complete_to());
+    const Token token{landed.head.snapshot, landed.head.base, marked};
+    // The snapshot may have moved to another member of the sending site since the transfer began.
+    const Pairs tags{{replicate::token_tag, token.text()}, {api::site_tag::sender, intake.sender}};
+    return io::best_effort(home.tag_volume(landed.volume, tags));
+  }
+
+  uint64_t complete_to() const {
+    return SP_PLANTED_BUG(sites_notes_what_is_not_written) ? given : fill->complete_to(given);
+  }
+
+  Home& home;
+  const Intake& intake;
+  Landed landed;
+  uint64_t marked, given;  // how far it is known to be complete; was handed to the Fill
+  std::unique_ptr<Attached> attached;
+  std::optional<replicate::Fill> fill;
+};
 
 }  // namespace
 
-Arrival::Arrival(Home& home, std::unique_ptr<replicate::ByteSource> source, Intake intake,
-                 Gives<Landed> done)
-    : home_(home),
-      intake_(std::move(intake)),
-      done_(std::move(done)),
-      reader_(std::move(source)),
-      marking_(home.host().reactor) {
-  reader_->next([this](const Result<replicate::StreamReader::Record>& first) {
-    const Status good = first.ok() ? take_head() : first.error();
-    good.ok() ? land() : end(good);
-  });
-}
-
-Done Arrival::then(void (Arrival::*next)()) {
-  return life_.guard(
-      [this, next](const Status& status) { status.ok() ? (this->*next)() : end(status); });
-}
-
-Status Arrival::take_head() {
-  Head& head = landed_.head = reader_->head();
+Task<Result<Landed>> receive_stream(Home& home, std::unique_ptr<replicate::ByteSource> source,
+                                    Intake intake) {
+  std::optional<replicate::StreamReader> reader(std::move(source));
+  SP_AWAIT_CHECK(reader->next());
+  Head head = reader->head();
   if (!SP_PLANTED_BUG(sites_keeps_own_tags_of_sender))
     std::erase_if(head.tags, [](const auto& tag) { return tag.first.starts_with("sp-"); });
   head.tags.erase(std::string(api::template_tag));
-  SP_CHECK(check_head(head));
-  if (home_.snapshot(head.snapshot, intake_.site) != nullptr)
-    return Error(Code::exists, fmt::format("'{}' is here already", head.name));
-  return intake_.admit(head, home_.landing(head.snapshot, intake_.site) == nullptr);
-}
+  SP_CO_CHECK(check_head(head));
+  if (home.snapshot(head.snapshot, intake.site) != nullptr)
+    co_return Error(Code::exists, fmt::format("'{}' is here already", head.name));
+  SP_AWAIT(const uint64_t marked, prepare_landing(home, intake, head));
 
-void Arrival::land() {
-  const Head& head = landed_.head;
-  const map::Volume* const there = home_.landing(head.snapshot, intake_.site);
-  const auto token =
-      Token::parse(there == nullptr ? "" : api::tag_of(*there, replicate::token_tag));
-  const bool was_resized = token.ok() && token->offset != 0 && there->size_bytes != head.size_bytes;
-  // The next attempt then finds nothing here, and begins at 0.
-  if (was_resized && head.start != 0)
-    return home_.remove_volume(there->id, then(&Arrival::end_resized));
-  const bool goes_on =
-      token.ok() && !was_resized && !map::may_have_lost_data(home_.map(), *there) &&
-      (token->base == head.base || SP_PLANTED_BUG(sites_goes_on_with_another_base));
-  marked_ = goes_on ? token->offset : 0;
-  if (head.start > marked_ && !SP_PLANTED_BUG(sites_takes_stream_with_gap))
-    return end(Error(Code::stale,
-                     fmt::format("the stream of '{}' begins at {}, and what is here ends at {}",
-                                 head.name, format_size(head.start), format_size(marked_))));
-  if (goes_on) {
-    SP_PROBE(sites_landing_used_again);
-    return fit_volume();
-  }
-  there == nullptr ? make_volume() : home_.remove_volume(there->id, then(&Arrival::make_volume));
-}
-
-void Arrival::end_resized() {
-  end(Error(Code::stale, fmt::format("the volume that receives '{}' was resized, so the transfer "
-                                     "begins again",
-                                     landed_.head.name)));
-}
-
-void Arrival::make_volume() {
-  const Head& head = landed_.head;
-  api::Json json;
-  json.begin_object().put("name", replicate::landing_name(intake_.site + ":" + head.snapshot));
-  if (head.base.empty()) {
-    json.put("template",
-             intake_.template_name.empty() ? head.template_name : intake_.template_name);
-    json.put_number("size", head.size_bytes);
-  } else {
-    const map::Volume* const base =
-        home_.snapshot(head.base, SP_PLANTED_BUG(sites_builds_on_any_snapshot) ? "" : intake_.site);
-    if (base == nullptr)
-      return end(
-          Error(Code::stale,
-                fmt::format("'{}' is a difference to a snapshot that is not here", head.name)));
-    json.put("parent", home_.path_of(base->id)).put("template", base->template_name);
-  }
-  Pairs tags{{replicate::token_tag, Token{head.snapshot, head.base, 0}.text()},
-             {api::site_tag::from, intake_.site}};
-  if (!intake_.sender.empty()) tags[api::site_tag::sender] = intake_.sender;
-  put_pairs(json, "tags", tags);
-  home_.post("VolumeCreate", json.end_object().take(), life_.guard([this](const Status& made) {
-    if (!made.ok()) return end(Error(made.error()).with("make a volume to receive in"));
-    fit_volume();
-  }));
-}
-
-// A clone has the size of its base at first. What was behind the end is in the stream when it is
-// needed.
-void Arrival::fit_volume() {
-  const Head& head = landed_.head;
-  const map::Volume* const volume = home_.landing(head.snapshot, intake_.site);
-  const auto token =
-      Token::parse(volume == nullptr ? "" : api::tag_of(*volume, replicate::token_tag));
+  const map::Volume* const volume = home.landing(head.snapshot, intake.site);
+  const auto token = token_of(volume);
   if (!token.ok() || (token->base != head.base && !SP_PLANTED_BUG(sites_goes_on_with_another_base)))
-    return end(Error(Code::stale, fmt::format("another session receives '{}'", head.name)));
-  landed_.volume = volume->id;
-  template_name_ = volume->template_name;
-  given_ = head.start;
-  if (volume->size_bytes == head.size_bytes) return step();
-  api::Json json;
-  json.begin_object().put_number("size", head.size_bytes).put_boolean("shrinkOk", true);
-  home_.post("VolumeUpdate/" + home_.path_of(volume->id), json.end_object().take(),
-             then(&Arrival::step));
-}
+    co_return Error(Code::stale, fmt::format("another session receives '{}'", head.name));
+  LandingWriter writer{home, intake, {head, volume->id}, marked, head.start};
+  const std::string template_name = volume->template_name;
+  // A clone has the size of its base at first. The stream has what is needed after that end.
+  if (volume->size_bytes != head.size_bytes)
+    SP_AWAIT_CHECK(home.change(api::VolumeUpdate{
+        .volume = home.path_of(volume->id), .size = head.size_bytes, .shrink_ok = true}));
 
-void Arrival::step() {
-  reader_->next([this](Result<replicate::StreamReader::Record> record) {
-    if (!record.ok()) {
-      const bool cut = record.error().code() == Code::closed;
-      SP_PROBE(sites_stream_breaks_off);
-      return end(cut && SP_PLANTED_BUG(sites_names_what_broke_off) ? Status() : record.error());
-    }
-    record_ = std::move(record).value();
-    if (record_.type == replicate::RecordType::end) {
-      given_ = landed_.head.size_bytes;
-      return end({});
-    }
-    if (record_.type != replicate::RecordType::data || !intake_.pay) return take();
-    intake_.pay(template_name_, record_.size, then(&Arrival::take));
-  });
-}
-
-// Only what has changed needs an attachment.
-void Arrival::take() {
-  if (fill_) return write();
-  home_.attach(landed_.volume, map::Rights::read_write,
-               life_.guard([this](Result<std::unique_ptr<Attached>> attached) {
-                 if (!attached.ok()) return end(attached.error());
-                 attached_ = std::move(attached).value();
-                 fill_.emplace(home_.host(), attached_->device());
-                 keep_marking();
-                 write();
-               }));
-}
-
-void Arrival::write() {
-  if (record_.type == replicate::RecordType::data) {
-    fill_->write(record_.offset, record_.content, 0, record_.size);
-    landed_.content_bytes += record_.size;
-  } else {
-    fill_->zero(record_.offset, record_.size);
+  SP_AWAIT_VALUE(Status outcome, writer.write_all(*reader, template_name));
+  reader.reset();
+  if (writer.fill) {
+    SP_AWAIT_VALUE(const Status written, writer.fill->done());
+    if (outcome.ok()) outcome = written;
+    SP_AWAIT_DONE(writer.mark());  // also after a success: the point's other volumes may take long
   }
-  given_ = record_.offset + record_.size;
-  record_ = {};
-  fill_->when_ready([this](const Status& ready) { ready.ok() ? step() : end(ready); });
+  SP_CO_CHECK(outcome);
+  co_return writer.landed;
 }
 
-uint64_t Arrival::complete_to() const {
-  if (SP_PLANTED_BUG(sites_notes_what_is_not_written))
-    return std::max(given_, record_.offset + record_.size);
-  return fill_->complete_to(given_);
-}
-
-void Arrival::mark(Done done) {
-  const Head& head = landed_.head;
-  marked_ = std::max(marked_, complete_to());
-  api::Json json;
-  // The snapshot may have moved to another member of the sending site since the transfer began.
-  put_pairs(json.begin_object(), "tags",
-            {{replicate::token_tag, Token{head.snapshot, head.base, marked_}.text()},
-             {api::site_tag::sender, intake_.sender}});
-  home_.post("VolumeUpdate/" + home_.path_of(landed_.volume), json.end_object().take(),
-             life_.guard(std::move(done)));
-}
-
-void Arrival::keep_marking() {
-  marking_.arm(mark_interval, [this] {
-    keep_marking();
-    if (complete_to() > marked_) mark([](const Status&) {});
-  });
-}
-
-// The mark is set also when all went well: the other volumes of its point may take long.
-void Arrival::end(const Status& outcome) {
-  reader_.reset();
-  marking_.cancel();
-  const auto tell = [this](const Status& status) {
-    fill_.reset();
-    attached_.reset();
-    std::exchange(done_, nullptr)(status.ok() ? Result<Landed>(landed_) : status.error());
-  };
-  if (!fill_) return tell(outcome);
-  fill_->when_done(
-      [this, tell, outcome = std::make_shared<Status>(outcome)](const Status& written) {
-        mark([tell, status = outcome->ok() ? written : *outcome](const Status&) { tell(status); });
-      });
-}
-
-void give_names(Home& home, const std::string& site, std::vector<Naming> all, Done done) {
+Task<Status> give_names(Home& home, std::string site, std::vector<Naming> all) {
   for (const Naming& naming : all) {
     const map::Volume* const row = home.row(naming.landed.volume);
-    if (row == nullptr || !map::has_lost_since(home.map(), row->group, row->created_ms)) continue;
-    return done(Error(Code::stale, fmt::format("data was lost here while '{}' arrived",
-                                               naming.landed.head.name)));
+    if (row != nullptr && map::has_lost_since(home.map(), row->group, row->created_ms))
+      co_return Error(Code::stale, fmt::format("data was lost here while '{}' arrived",
+                                               naming.landed.head.name));
   }
-  const auto shared = std::make_shared<const std::vector<Naming>>(std::move(all));
-  const auto taken = [&home, shared, done](const Status& status) {
-    status.ok() ? remove_landings(home, *shared, done) : done(status);
-  };
+  SP_AWAIT_VALUE(Status taken, snapshot_landings(home, site, all, true));
   // The name may be that of an older snapshot, or another session was faster with these.
-  home.post("VolumesGroupSnapshot", group_of(home, site, *shared, true),
-            [&home, site, shared, taken](const Status& status) {
-              if (status.ok() || status.error().code() != Code::exists) return taken(status);
-              const auto is_anothers = [&](const Naming& naming) {
-                const map::Volume* const other =
-                    home.map().find_volume(name_here(site, naming, true));
-                return other != nullptr &&
-                       api::identity_of(home.map(), *other) != naming.landed.head.snapshot;
-              };
-              if (std::none_of(shared->begin(), shared->end(), is_anothers)) return taken(status);
-              home.post("VolumesGroupSnapshot", group_of(home, site, *shared, false), taken);
-            });
+  const auto is_anothers = [&](const Naming& naming) {
+    const map::Volume* const other = home.map().find_volume(name_here(site, naming, true));
+    return other != nullptr && api::identity_of(home.map(), *other) != naming.landed.head.snapshot;
+  };
+  if (!taken.ok()) {
+    if (taken.error().code() != Code::exists || std::ranges::none_of(all, is_anothers))
+      co_return taken;
+    SP_AWAIT_CHECK(snapshot_landings(home, site, all, false));
+  }
+  std::vector<Task<Status>> removals;  // a volume that stays is found by the next session
+  for (const Naming& naming : all) removals.push_back(home.remove_volume(naming.landed.volume));
+  for (Task<Status>& removal : removals) co_await removal;
+  co_return {};
 }
 
 }  // namespace sp::sites

@@ -32,25 +32,21 @@ Caller::Caller(Home& home, api::Site site, Pipes pipes, OpenLane open_lane)
   link_.set_bandwidth(site_.bytes_per_second);
 }
 
-void Caller::hello(Done done) {
+Task<Status> Caller::hello() {
   api::Json json;
   json.begin_object().put("verb", "hello").put_number("protocol", site_protocol);
   json.put("from", home_.id()).put("to", site_.id).put_boolean("avoidsDamaged", true);
   if (open_lane_) json.put_boolean("lanes", true);
   const std::string question = json.end_object().take();
-  link_.ask(question, [this, size = question.size(),
-                       done = std::move(done)](const Result<api::Value>& answer) {
-    if (!answer.ok()) return done(answer.error());
-    const api::Value& said = *answer;
-    welcome_.you = printable(said["you"].text_or_empty());
-    welcome_.now_s = std::clamp<int64_t>(said["now"].integer_or_zero(), 0, int64_t{1} << 40);
-    welcome_.at_once = static_cast<uint32_t>(
-        std::clamp<int64_t>(said["atOnce"].integer_or_zero(), 1, site_.at_once));
-    for (const api::Value& word : said["accept"].elements())
-      welcome_.accept.push_back(word.text_or_empty());
-    welcome_.policies = pairs_of(said["policies"]);
-    done(use_lanes(said["ticket"].text_or_empty(), frame_head_bytes + size));
-  });
+  SP_AWAIT(const api::Value said, link_.ask(question));
+  welcome_.you = printable(said["you"].text_or_empty());
+  welcome_.now_s = std::clamp<int64_t>(said["now"].integer_or_zero(), 0, int64_t{1} << 40);
+  welcome_.at_once = static_cast<uint32_t>(
+      std::clamp<int64_t>(said["atOnce"].integer_or_zero(), 1, site_.at_once));
+  for (const api::Value& word : said["accept"].elements())
+    welcome_.accept.push_back(word.text_or_empty());
+  welcome_.policies = pairs_of(said["policies"]);
+  co_return use_lanes(said["ticket"].text_or_empty(), frame_head_bytes + question.size());
 }
 
 // An older site gives no ticket.
@@ -64,67 +60,63 @@ Status Caller::use_lanes(const std::string& ticket, uint64_t hello_bytes) {
   return {};
 }
 
-void Caller::pages(const std::string& members, int64_t after, size_t rows, Page each, Done done) {
-  link_.ask(fmt::format(R"({{{},"after":{}}})", members, after),
-            [this, members, rows, each, done](const Result<api::Value>& page) {
-              if (!page.ok()) return done(page.error());
-              const size_t all = rows + 1 + (*page)["snapshots"].elements().size() +
-                                 (*page)["partial"].elements().size();
-              if (all > 2 * size_t{limits::layers_max})
-                return done(Error(Code::invalid, "the site lists more than a cluster can have"));
-              each(*page);
-              const int64_t next = (*page)["next"].integer_or_zero();
-              next == 0 ? done({}) : pages(members, next, all, each, done);
-            });
+Task<Status> Caller::pages(std::string members, Page each) {
+  size_t rows = 0;
+  int64_t after = 0;
+  do {
+    SP_AWAIT(const api::Value page, link_.ask(fmt::format(R"({{{},"after":{}}})", members, after)));
+    rows += 1 + page["snapshots"].elements().size() + page["partial"].elements().size();
+    if (rows > 2 * size_t{limits::layers_max})
+      co_return Error(Code::invalid, "the site lists more than a cluster can have");
+    each(page);
+    after = page["next"].integer_or_zero();
+  } while (after != 0);
+  co_return {};
 }
 
-void Caller::have(Gives<Holdings> holdings) {
-  const auto all = std::make_shared<Holdings>();
-  const auto take = [all](const api::Value& page) {
+Task<Result<Holdings>> Caller::have() {
+  Holdings all;
+  const auto take = [&all](const api::Value& page) {
     for (const api::Value& identity : page["snapshots"].elements())
       if (api::is_identity(identity.text_or_empty()))
-        all->snapshots.insert(identity.text_or_empty());
+        all.snapshots.insert(identity.text_or_empty());
     for (const api::Value& identity : page["damaged"].elements())
-      if (all->snapshots.contains(identity.text_or_empty()))
-        all->damaged.insert(identity.text_or_empty());
+      if (all.snapshots.contains(identity.text_or_empty()))
+        all.damaged.insert(identity.text_or_empty());
     for (const api::Value& text : page["partial"].elements()) {
       const auto token = replicate::Token::parse(text.text_or_empty());
-      if (token.ok() && api::is_identity(token->snapshot)) all->partial[token->snapshot] = *token;
+      if (token.ok() && api::is_identity(token->snapshot)) all.partial[token->snapshot] = *token;
     }
   };
-  pages(R"("verb":"have")", 0, 0, take,
-        [all, holdings = std::move(holdings)](const Status& status) {
-          status.ok() ? holdings(std::move(*all)) : holdings(status.error());
-        });
+  SP_AWAIT_CHECK(pages(R"("verb":"have")", take));
+  co_return std::move(all);
 }
 
-void Caller::list(const Listing& listing, Gives<std::vector<care::Row>> rows) {
+Task<Result<std::vector<care::Row>>> Caller::list(Listing listing) {
   api::Json json;
   json.begin_object().put("verb", "list").put("which", listing.which);
   const std::string object =
       json.put("entity", listing.entity).put("id", listing.id).end_object().take();
-  const auto all = std::make_shared<std::vector<care::Row>>();
-  const auto take = [all](const api::Value& page) {
+  std::vector<care::Row> all;
+  const auto take = [&all](const api::Value& page) {
     for (const api::Value& value : page["snapshots"].elements()) {
       care::Row row = care::row_of(value);
       row.created_s = std::clamp<int64_t>(row.created_s, 0, int64_t{1} << 37);
       row.delete_at_s = std::clamp<int64_t>(row.delete_at_s, 0, int64_t{1} << 40);
-      if (is_sound(row)) all->push_back(std::move(row));
+      if (is_sound(row)) all.push_back(std::move(row));
     }
   };
-  pages(object.substr(1, object.size() - 2), 0, 0, take,
-        [all, rows = std::move(rows)](const Status& status) {
-          status.ok() ? rows(std::move(*all)) : rows(status.error());
-        });
+  SP_AWAIT_CHECK(pages(object.substr(1, object.size() - 2), take));
+  co_return std::move(all);
 }
 
-uint32_t Caller::ask(std::string_view verb, const std::string& identity, std::string_view more,
-                     Gives<api::Value> answered) {
+Task<Result<api::Value>> Caller::ask(std::string_view verb, const std::string& identity,
+                                     std::string_view more) {
   api::Json json;
   std::string text =
       json.begin_object().put("verb", verb).put("snapshot", identity).end_object().take();
   if (!more.empty()) text.insert(text.size() - 1, fmt::format(",{}", more));
-  return link_.ask(text, std::move(answered));
+  return link_.ask(text);
 }
 
 }  // namespace sp::sites

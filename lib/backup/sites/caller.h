@@ -1,7 +1,7 @@
 // Caller: the end of a session that asks (sp-site-protocol(7)). What the other site says is bounded
 // and checked here as well.
 //
-// Thread rule: one reactor; callbacks run in a later turn, and never after the Caller is gone.
+// Thread rule: one reactor. The Caller outlives its tasks.
 #pragma once
 #include "backup/sites/backlog.h"
 #include "backup/sites/lanes.h"
@@ -31,14 +31,14 @@ class Caller {
   using OpenLane = std::function<Result<Pipes>(const std::string& ticket)>;
   Caller(Home& home, api::Site site, Pipes pipes, OpenLane open_lane = nullptr);
 
-  void hello(Done done);  // first
-  void have(Gives<Holdings> holdings);
+  Task<Status> hello();  // first
+  Task<Result<Holdings>> have();
   // As that site has them, with their identity in tag::origin. Those that came from here have
   // tag::from.
-  void list(const Listing& listing, Gives<std::vector<care::Row>> rows);
+  Task<Result<std::vector<care::Row>>> list(Listing listing);
   // {"verb":VERB,"snapshot":IDENTITY} and `more`, members in JSON.
-  uint32_t ask(std::string_view verb, const std::string& identity, std::string_view more,
-               Gives<api::Value> answered);
+  Task<Result<api::Value>> ask(std::string_view verb, const std::string& identity,
+                               std::string_view more = "");
 
   Home& home() { return home_; }
   Link& link() { return link_; }
@@ -48,7 +48,7 @@ class Caller {
  private:
   Status use_lanes(const std::string& ticket, uint64_t hello_bytes);
   using Page = std::function<void(const api::Value& page)>;
-  void pages(const std::string& members, int64_t after, size_t rows, Page each, Done done);
+  Task<Status> pages(std::string members, Page each);
 
   Home& home_;
   api::Site site_;

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <memory>
 #include <set>
 
 #include "api/fields.h"
@@ -85,30 +84,24 @@ constexpr std::pair<const char*, std::vector<std::string> Objections::*> objecti
     {"concerns", &Objections::concerns},
     {"remarks", &Objections::remarks}};
 
-struct Asking {
-  Caller& caller;
-  std::vector<std::string> questions;
-  Gives<Objections> give;
-  Objections heard{};
-};
-
-void ask_next_question(const std::shared_ptr<Asking>& asking) {
-  asking->caller.link().ask(asking->questions.back(), [asking](const Result<api::Value>& answer) {
+Task<Result<Objections>> collect_objections(Caller& caller, std::vector<std::string> questions) {
+  Objections heard;
+  for (; !questions.empty(); questions.pop_back()) {
+    SP_AWAIT_VALUE(const Result<api::Value> answer, caller.link().ask(questions.back()));
     // A site of version 0.2.0 does not know the verb.
     if (!answer.ok() && answer.error().code() == Code::invalid)
-      return asking->give(
-          Objections{.remarks = {"it cannot be asked for obstacles: run 'sp-dr check' there"}});
-    if (!answer.ok()) return asking->give(answer.error());
+      co_return Objections{
+          .remarks = {"it cannot be asked for obstacles: run 'sp-dr check' there"}};
+    if (!answer.ok()) co_return answer.error();
     for (const auto& [key, list] : objection_kinds) {
       for (const api::Value& value : (*answer)[key].elements()) {
-        std::string& text = (asking->heard.*list).emplace_back(value.text_or_empty());
+        std::string& text = (heard.*list).emplace_back(value.text_or_empty());
         std::ranges::replace_if(
             text, [](char c) { return c < ' ' || c > '~'; }, '?');
       }
     }
-    asking->questions.pop_back();
-    asking->questions.empty() ? asking->give(std::move(asking->heard)) : ask_next_question(asking);
-  });
+  }
+  co_return std::move(heard);
 }
 
 std::vector<care::Point> points_in_question(const api::Value& question, const std::string& site) {
@@ -238,9 +231,8 @@ std::vector<std::string> obstacles_to(const care::Estate& estate, const Ledger& 
   return found;
 }
 
-void ask_obstacles(Caller& caller, const std::string& plan,
-                   const std::vector<const care::Entity*>& machines,
-                   const Gives<Objections>& give) {
+Task<Result<Objections>> ask_obstacles(Caller& caller, const std::string& plan,
+                                       const std::vector<const care::Entity*>& machines) {
   std::vector<std::string> questions;
   for (size_t next = 0; next < machines.size() || questions.empty();) {
     api::Json json;
@@ -253,20 +245,14 @@ void ask_obstacles(Caller& caller, const std::string& plan,
     }
     questions.push_back(json.end_object().end_object().take());
   }
-  ask_next_question(std::make_shared<Asking>(Asking{caller, std::move(questions), give}));
+  return collect_objections(caller, std::move(questions));
 }
 
-void answer_obstacles(Home& home, const api::Site& site, const api::Value& question,
-                      const Gives<std::string>& answer) {
-  home.read_bucket(dr_bucket, [&home, site, question, answer](const Result<Pairs>& bucket) {
-    if (!bucket.ok()) return answer(bucket.error());
-    home.read_policies(
-        [&home, site, question, answer,
-         pairs = care::Tags(bucket->begin(), bucket->end())](const Result<care::Config>& config) {
-          if (!config.ok()) return answer(Error(Code::failed, config.error().message()));
-          answer(objections_json(home, site, question, pairs, *config));
-        });
-  });
+Task<Result<std::string>> answer_obstacles(Home& home, api::Site site, api::Value question) {
+  SP_AWAIT(const Pairs bucket, home.read_bucket(dr_bucket));
+  SP_AWAIT_VALUE(const Result<care::Config> config, home.read_policies());
+  if (!config.ok()) co_return Error(Code::failed, config.error().message());
+  co_return objections_json(home, site, question, {bucket.begin(), bucket.end()}, *config);
 }
 
 }  // namespace sp::sites

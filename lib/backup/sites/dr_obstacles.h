@@ -1,7 +1,7 @@
 // Why the machines of a plan could not come up at a site. A switch asks the other site before it
 // stops anything, with the verb `obstacles` of a session.
 //
-// Thread rule: one reactor; callbacks run in a later turn. Home and Caller outlive them.
+// Thread rule: one reactor. Home and Caller outlive the tasks.
 #pragma once
 #include <string>
 #include <vector>
@@ -24,10 +24,9 @@ struct Objections {
   std::vector<std::string> remarks;
 };
 
-void ask_obstacles(Caller& caller, const std::string& plan,
-                   const std::vector<const care::Entity*>& machines, const Gives<Objections>& give);
-// `question`: one of those that ask_obstacles() asks. Gives the answer.
-void answer_obstacles(Home& home, const api::Site& site, const api::Value& question,
-                      const Gives<std::string>& answer);
+Task<Result<Objections>> ask_obstacles(Caller& caller, const std::string& plan,
+                                       const std::vector<const care::Entity*>& machines);
+// `question`: one of those that ask_obstacles() asks. Yields the answer.
+Task<Result<std::string>> answer_obstacles(Home& home, api::Site site, api::Value question);
 
 }  // namespace sp::sites

@@ -1,7 +1,7 @@
 // The talk of two sites about their plans (dr_ledger.h): the verb `terms` of a session. Each end
 // writes down what it has heard before it goes on.
 //
-// Thread rule: one reactor; callbacks run in a later turn. Home and Caller outlive them.
+// Thread rule: one reactor. Home and Caller outlive the tasks.
 #pragma once
 #include "backup/sites/caller.h"
 
@@ -11,9 +11,8 @@ namespace sp::sites {
 using Superseded = std::map<std::string, std::string>;
 
 // Says nothing to a site with which there is no plan.
-void talk_of_terms(Caller& caller, Gives<Superseded> done);
-// `question`: what talk_of_terms() asks. Gives the answer.
-void answer_terms(Home& home, const api::Site& site, const api::Value& question,
-                  Gives<std::string> answer);
+Task<Result<Superseded>> talk_of_terms(Caller& caller);
+// `question`: what talk_of_terms() asks. Yields the answer.
+Task<Result<std::string>> answer_terms(Home& home, api::Site site, api::Value question);
 
 }  // namespace sp::sites

@@ -4,7 +4,6 @@
 
 #include "api/errors.h"
 #include "backup/sites/transfer.h"
-#include "platform/base/lifetime.h"
 
 namespace sp::sites {
 
@@ -12,50 +11,21 @@ namespace {
 
 constexpr size_t copies_bytes_max = 480u << 10;  // of one site: the store is small
 
-struct Granting {
-  void begin(const std::string& verb, const std::string& id) {
-    caller.list({.which = "one", .id = id},
-                life.guard([this, verb, id](const Result<std::vector<care::Row>>& rows) {
-                  if (!rows.ok()) return end(rows.error());
-                  if (rows->size() != 1 ||
-                      api::global_id_of(rows->front().tag(api::site_tag::origin)) != id)
-                    return end(Error(Code::not_found,
-                                     fmt::format("site {} has no snapshot {} for this cluster",
-                                                 caller.site().name, id)));
-                  verb == "fetch" ? fetch(*rows) : expire(rows->front());
-                }));
+Task<Result<uint64_t>> fetch_or_expire(Caller& caller, std::string verb, std::string id,
+                                       api::Value wish) {
+  SP_AWAIT(const std::vector<care::Row> rows, caller.list({.which = "one", .id = id}));
+  if (rows.size() != 1 || api::global_id_of(rows[0].tag(api::site_tag::origin)) != id)
+    co_return Error(Code::not_found, fmt::format("site {} has no snapshot {} for this cluster",
+                                                 caller.site().name, id));
+  if (verb == "fetch") {
+    const FetchOptions options{wish["name"].text_or_empty(), wish["template"].text_or_empty(),
+                               pairs_of(wish["tags"])};
+    SP_AWAIT_RETURN(fetch_snapshots(caller, rows, options));
   }
-  void fetch(const std::vector<care::Row>& rows) {
-    fetching.emplace(caller, rows,
-                     FetchOptions{wish["name"].text_or_empty(), wish["template"].text_or_empty(),
-                                  pairs_of(wish["tags"])},
-                     [this](const Result<uint64_t>& bytes) { end(bytes); });
-  }
-  void expire(const care::Row& row) {
-    caller.ask("expire", std::string(row.tag(api::site_tag::origin)),
-               fmt::format(R"("at":{})", wish["at"].integer_or_zero()),
-               life.guard([this](const Result<api::Value>& answer) {
-                 end(answer.ok() ? Result<uint64_t>(0) : answer.error());
-               }));
-  }
-  void end(const Result<uint64_t>& outcome) {
-    if (!outcome.ok() && may_pass(outcome.error())) return std::function(done)(outcome);
-    const std::string left = outcome.ok() ? ""
-                                          : api::error_body(api::error_kind(outcome.error().code()),
-                                                            outcome.error().message());
-    caller.home().write_bucket(api::wishes_bucket, {{key, left}},
-                               life.guard([done = done, outcome](const Status& written) {
-                                 done(written.ok() ? outcome : written.error());
-                               }));
-  }
-
-  Caller& caller;
-  std::string key;
-  api::Value wish;
-  Gives<uint64_t> done;
-  std::optional<Fetching> fetching{};
-  Lifetime life{};
-};
+  SP_AWAIT_CHECK(caller.ask("expire", std::string(rows[0].tag(api::site_tag::origin)),
+                            fmt::format(R"("at":{})", wish["at"].integer_or_zero())));
+  co_return uint64_t{0};
+}
 
 // As SnapshotsRemoteList shows them, but for what only this cluster knows.
 std::string copies_text(const std::vector<care::Row>& rows) {
@@ -92,30 +62,26 @@ std::vector<std::string> open_wishes(const Pairs& bucket, const std::string& sit
   return keys;
 }
 
-std::shared_ptr<void> grant_wish(Caller& caller, const std::string& key, const std::string& wish,
-                                 Gives<uint64_t> done) {
-  const std::shared_ptr<Granting> granting(
-      new Granting{caller, key, api::parse_json(wish).value(), std::move(done)});
+Task<Result<uint64_t>> grant_wish(Caller& caller, std::string key, std::string wish) {
   const size_t verb = key.find('/') + 1, id = key.find('/', verb) + 1;
-  granting->begin(key.substr(verb, id - verb - 1), key.substr(id));
-  return granting;
+  SP_AWAIT_VALUE(const Result<uint64_t> bytes,
+                 fetch_or_expire(caller, key.substr(verb, id - verb - 1), key.substr(id),
+                                 api::parse_json(wish).value()));
+  std::string refusal;
+  if (!bytes.ok()) {
+    if (may_pass(bytes.error())) co_return bytes;
+    refusal = api::error_body(api::error_kind(bytes.error().code()), bytes.error().message());
+  }
+  SP_AWAIT_CHECK(caller.home().write_bucket(api::wishes_bucket, {{key, refusal}}));
+  co_return bytes;
 }
 
-std::shared_ptr<void> note_copies(Caller& caller, Done done) {
-  const auto life = std::make_shared<Lifetime>();
-  Home& home = caller.home();
-  const auto note = [&home, site = caller.site().name, done = Done(life->guard(std::move(done)))](
-                        const Result<std::vector<care::Row>>& rows) {
-    if (!rows.ok()) return done(rows.error());
-    home.read_bucket(api::copies_bucket,
-                     [&home, site, done, text = copies_text(*rows)](const Result<Pairs>& known) {
-                       if (!known.ok()) return done(known.error());
-                       if (known->contains(site) && known->at(site) == text) return done({});
-                       home.write_bucket(api::copies_bucket, {{site, text}}, done);
-                     });
-  };
-  caller.list({.which = "others"}, note);
-  return life;
+Task<Status> note_copies(Caller& caller) {
+  SP_AWAIT(const std::vector<care::Row> rows, caller.list({.which = "others"}));
+  SP_AWAIT(Pairs known, caller.home().read_bucket(api::copies_bucket));
+  const std::string site = caller.site().name, text = copies_text(rows);
+  if (known[site] == text) co_return {};
+  SP_AWAIT_RETURN(caller.home().write_bucket(api::copies_bucket, {{site, text}}));
 }
 
 }  // namespace sp::sites

@@ -4,10 +4,9 @@
 
 #include <algorithm>
 
-#include "api/client.h"
 #include "api/fields.h"
 #include "backup/stream/catalogue.h"
-#include "backup/volumecare/premises.h"
+#include "backup/volumecare/requests.h"
 
 namespace sp::sites {
 
@@ -24,125 +23,87 @@ std::string point_key(const Pairs& tags, std::string_view site) {
 }
 
 // What is gone needs no change.
-Done unless_gone(Done done) {
-  return [done = std::move(done)](const Status& status) {
-    done(status.ok() || status.error().code() == Code::not_found ? Status() : status);
-  };
+Task<Status> unless_gone(Task<Status> change) {
+  co_await change;
+  const Status status = change.take();
+  co_return status.ok() || status.error().code() == Code::not_found ? Status() : status;
 }
 
 }  // namespace
 
-Home::Home(io::Host& host, CallApi api) : host_(host), api_(std::move(api)), again_(host.reactor) {}
+Home::Home(io::Host& host, api::AsyncClient& client)
+    : host_(host), client_(client), waits_(host.reactor) {}
 
 std::string Home::id() const { return api::location_id(map().cluster.id); }
 std::string Home::path_of(VolumeId volume) const { return "~" + api::global_id(map(), volume); }
 
-void Home::get(const std::string& call, Gives<api::Value> answered) {
-  api_(call, std::nullopt, life_.guard(std::move(answered)));
-}
-
 // It waits for the index, not for what it has changed: somebody else may have changed that again.
-void Home::post(const std::string& call, const std::string& json, Done done) {
-  api_(call, json, life_.guard([this, done = std::move(done)](const Result<api::Value>& answer) {
-    if (!answer.ok()) return done(answer.error());
-    const auto index = static_cast<uint64_t>((*answer)["generation"].integer_or_zero());
-    until(
-        "the map to have a change", [this, index] { return map().index >= index; }, done);
-  }));
+Task<Status> Home::change(api::EncodedCall call) {
+  SP_AWAIT(api::Value answer, client_.send(call));
+  SP_CO_TRY(const api::Changed made,
+            api::decode_answer<api::Changed>({"POST", call.path, ""}, std::move(answer)));
+  SP_AWAIT_RETURN(
+      until("the map to have a change", [&] { return map().index >= made.generation; }));
 }
 
-void Home::until(std::string what, std::function<bool()> holds, Done done) {
-  const auto wait = waits_.insert(waits_.end(), {std::move(holds), std::move(done),
-                                                 std::make_unique<io::Timer>(host_.reactor)});
-  wait->deadline->arm(map_patience, [this, wait, what = std::move(what)] {
-    const Done late = std::move(wait->done);
-    waits_.erase(wait);
-    late(Error(Code::timed_out, fmt::format("waited in vain for {}: see sp-status", what)));
-  });
-  changed();
+Task<Status> Home::until(const char* what, std::function<bool()> holds) {
+  const io::Instant deadline = host_.clock.now() + map_patience;
+  while (!holds()) {
+    if (host_.clock.now() >= deadline)
+      co_return Error(Code::timed_out, fmt::format("waited in vain for {}: see sp-status", what));
+    SP_AWAIT_DONE(io::best_effort(waits_.until(holds, index_interval)));
+    SP_AWAIT_DONE(io::next_turn(host_.reactor));  // not inside the notice of a change
+  }
+  co_return {};
 }
 
-void Home::changed() {
-  if (waits_.empty() || std::exchange(looks_, true)) return;
-  host_.reactor.post(life_.guard([this] {
-    looks_ = false;
-    std::vector<Done> over;
-    waits_.remove_if([this, &over](Wait& wait) {
-      if (!wait.holds()) return false;
-      over.emplace_back(life_.guard(std::move(wait.done)));
-      return true;
-    });
-    if (!waits_.empty()) again_.arm(index_interval, [this] { changed(); });
-    for (const Done& done : over) done({});
-  }));
+Task<Result<Pairs>> Home::read_bucket(std::string bucket) {
+  SP_AWAIT(api::Bucket read, keeper::read_bucket(client_, std::move(bucket)));
+  co_return std::move(read.pairs);
 }
 
-void Home::read_bucket(const std::string& bucket, Gives<Pairs> pairs) {
-  get("KV/List/" + bucket, [pairs = std::move(pairs)](const Result<api::Value>& answer) {
-    if (answer.ok()) return pairs(pairs_of((*answer)["pairs"]));
-    answer.error().code() == Code::not_found ? pairs(Pairs()) : pairs(answer.error());
-  });
+Task<Status> Home::write_bucket(std::string bucket, Pairs pairs) {
+  const api::BucketSet request{bucket, std::move(pairs)};
+  SP_AWAIT_VALUE(const Status set, change(request));
+  if (set.ok() || set.error().code() != Code::not_found) co_return set;
+  SP_AWAIT_DONE(io::best_effort(change(api::BucketCreate{bucket})));
+  SP_AWAIT_RETURN(change(request));
 }
 
-void Home::write_bucket(const std::string& bucket, const Pairs& pairs, Done done) {
-  api::Json json;
-  put_pairs(json.begin_object(), "set", pairs);
-  const std::string body = json.end_object().take();
-  post("KV/Set/" + bucket, body, [this, bucket, body, done = std::move(done)](const Status& set) {
-    if (set.ok() || set.error().code() != Code::not_found) return done(set);
-    post("KV/Create/" + bucket, "",
-         [this, bucket, body, done](const Status&) { post("KV/Set/" + bucket, body, done); });
-  });
+Task<Result<api::Site>> Home::read_site(std::string name) {
+  SP_AWAIT(const Pairs sites, read_bucket(api::sites_bucket));
+  if (!sites.contains(name))
+    co_return Error(Code::not_found,
+                    fmt::format("there is no site {}: 'sp-replicate site set' makes one",
+                                care::in_quotes(name)));
+  co_return api::parse_site(name, sites.at(name), fmt::format("{}/{}", api::sites_bucket, name));
 }
 
-void Home::read_site(const std::string& name, Gives<api::Site> site) {
-  read_bucket(api::sites_bucket, [name, site = std::move(site)](const Result<Pairs>& pairs) {
-    if (!pairs.ok()) return site(pairs.error());
-    const auto text = pairs->find(name);
-    if (text == pairs->end())
-      return site(Error(Code::not_found,
-                        fmt::format("there is no site {}: 'sp-replicate site set' makes one",
-                                    care::in_quotes(name))));
-    site(api::parse_site(name, text->second, fmt::format("{}/{}", api::sites_bucket, name)));
-  });
+Task<Result<care::Config>> Home::read_policies() {
+  SP_AWAIT(const Pairs pairs, read_bucket(care::config_bucket));
+  if (!pairs.contains(care::config_key)) co_return care::Config();
+  co_return care::parse_config(pairs.at(care::config_key), "the policies of sp-vcctl");
 }
 
-void Home::read_policies(Gives<care::Config> config) {
-  read_bucket(care::config_bucket, [config = std::move(config)](const Result<Pairs>& pairs) {
-    if (!pairs.ok()) return config(pairs.error());
-    const auto text = pairs->find(care::config_key);
-    if (text == pairs->end()) return config(care::Config());
-    config(care::parse_config(text->second, "the policies of sp-vcctl"));
-  });
-}
-
-void Home::tag_snapshot(VolumeId snapshot, const Pairs& tags, Done done) {
+Task<Status> Home::tag_snapshot(VolumeId snapshot, const Pairs& tags) {
   const map::Volume* const now = row(snapshot);
-  if (now == nullptr || std::all_of(tags.begin(), tags.end(), [now](const auto& tag) {
-        return api::tag_of(*now, tag.first) == tag.second;
-      }))
-    return until(
-        "", [] { return true; }, std::move(done));
-  api::Json json;
-  put_pairs(json.begin_object(), "tags", tags);
-  post("SnapshotUpdate/" + path_of(snapshot), json.end_object().take(),
-       unless_gone(std::move(done)));
+  const auto is_set = [now](const auto& tag) { return api::tag_of(*now, tag.first) == tag.second; };
+  if (now == nullptr || std::ranges::all_of(tags, is_set)) return Status();
+  return unless_gone(change(keeper::tag_snapshot(api::global_id(map(), snapshot), tags)));
+}
+
+Task<Status> Home::tag_volume(VolumeId volume, const Pairs& tags) {
+  return change(keeper::tag_volume(api::global_id(map(), volume), tags));
 }
 
 // What a user has made something else of stays: now, or before the deletion is agreed.
-void Home::remove_volume(VolumeId volume, Done done) {
+Task<Status> Home::remove_volume(VolumeId volume) {
   const map::Volume* const seen = row(volume);
-  if (seen == nullptr || !is_landing(*seen))
-    return until(
-        "", [] { return true; }, std::move(done));
-  api::Json json;
-  json.begin_object().put_boolean("now", true).key("volumes").begin_array();
-  api::put_seen(json, row_of(map(), *seen), false).end_array().end_object();
-  until(
-      "a volume to be detached", [this, volume] { return !holds(volume); },
-      [this, body = json.take(), done = std::move(done)](const Status&) {
-        post("SpPurge", body, unless_gone(done));
-      });
+  if (seen == nullptr || !is_landing(*seen)) co_return {};
+  const api::SpPurge purge{.volumes = std::vector{keeper::as_seen(row_of(map(), *seen), false)},
+                           .now = true};
+  SP_AWAIT_DONE(io::best_effort(until("a volume to be detached", [&] { return !holds(volume); })));
+  SP_AWAIT_RETURN(unless_gone(change(purge)));
 }
 
 const map::Volume* Home::row(VolumeId id) const {

@@ -1,10 +1,9 @@
 // Home: this cluster, as one end of a link between sites uses it: its map to look at, its control
 // API to change it, and many volumes attached by one client.
 //
-// Thread rule: one reactor; callbacks run in a later turn, and never after the Home is gone. It
-// outlives all that it has attached.
+// Thread rule: one reactor. It outlives its tasks and all that it has attached. The AsyncClient
+// outlives it.
 #pragma once
-#include <list>
 #include <map>
 #include <optional>
 #include <string>
@@ -12,18 +11,14 @@
 #include "access/client/block_device.h"
 #include "access/client/inventory.h"
 #include "access/client/standalone.h"
-#include "api/value.h"
-#include "backup/sites/done.h"
+#include "api/async_client.h"
 #include "backup/volumecare/estate.h"
 #include "backup/volumecare/policy.h"
 #include "backup/volumecare/site_config.h"
-#include "platform/base/lifetime.h"
+#include "platform/io/waits.h"
 
 namespace sp::sites {
 
-// A call of the control API, as of api::Client: a POST when it has `json`.
-using CallApi = std::function<void(const std::string& call, const std::optional<std::string>& json,
-                                   Gives<api::Value> answered)>;
 using Pairs = std::map<std::string, std::string>;
 
 // Given back when it is destroyed.
@@ -35,17 +30,16 @@ class Attached {
 
 class Home {
  public:
-  Home(io::Host& host, CallApi api);
+  Home(io::Host& host, api::AsyncClient& client);
   virtual ~Home() = default;
-  // `options` but for what they say of a volume. `ready`: the map is there.
-  static std::unique_ptr<Home> join(io::Host& host, client::StandaloneOptions options, CallApi api,
-                                    Done ready);
+  // Done when the map is there. What `options` say of a volume is ignored.
+  static Task<Result<std::unique_ptr<Home>>> join(io::Host& host, client::StandaloneOptions options,
+                                                  api::AsyncClient& client);
 
   virtual const map::Map& map() const = 0;
   virtual int64_t now_s() const = 0;  // of the cluster
   // Who has it for writing loses it to another writer.
-  virtual void attach(VolumeId volume, map::Rights rights,
-                      Gives<std::unique_ptr<Attached>> attached) = 0;
+  virtual Task<Result<std::unique_ptr<Attached>>> attach(VolumeId volume, map::Rights rights) = 0;
   // It is attached here, or is being given back.
   virtual bool holds(VolumeId volume) const = 0;
   virtual bool holds_any() const = 0;
@@ -53,19 +47,22 @@ class Home {
   io::Host& host() { return host_; }
   std::string id() const;                      // of the cluster: "2gq.b"
   std::string path_of(VolumeId volume) const;  // by which the API knows it
-  void get(const std::string& call, Gives<api::Value> answered);
+  api::AsyncClient& client() { return client_; }
   // Done when the map has the change.
-  void post(const std::string& call, const std::string& json, Done done);
-  // Code::timed_out, which names `what`, when it does not come to hold.
-  void until(std::string what, std::function<bool()> holds, Done done);
+  Task<Status> change(api::EncodedCall call);
+  template <class Request>
+  Task<Status> change(Request request) {
+    return change(api::encode_call(std::move(request)));
+  }
 
-  void read_bucket(const std::string& bucket, Gives<Pairs> pairs);  // none: empty
-  void write_bucket(const std::string& bucket, const Pairs& pairs, Done done);
-  void read_site(const std::string& name, Gives<api::Site> site);
-  void read_policies(Gives<care::Config> config);
+  Task<Result<Pairs>> read_bucket(std::string bucket);  // none: empty
+  Task<Status> write_bucket(std::string bucket, Pairs pairs);
+  Task<Result<api::Site>> read_site(std::string name);
+  Task<Result<care::Config>> read_policies();
   // An empty value takes a tag away. A snapshot that is gone is no failure.
-  void tag_snapshot(VolumeId snapshot, const Pairs& tags, Done done);
-  void remove_volume(VolumeId volume, Done done);  // for good
+  Task<Status> tag_snapshot(VolumeId snapshot, const Pairs& tags);
+  Task<Status> tag_volume(VolumeId volume, const Pairs& tags);
+  Task<Status> remove_volume(VolumeId volume);  // for good
 
   // Rows of the map, until it changes; null: none. What is deleted or being taken is not there.
   const map::Volume* row(VolumeId id) const;
@@ -82,25 +79,19 @@ class Home {
   std::function<bool(const std::string&)> lacks_hook;
 
  protected:
-  void changed();  // to be called when the map or holds() has
+  // Code::timed_out, which names `what`, when it does not come to hold.
+  Task<Status> until(const char* what, std::function<bool()> holds);
+  void changed() { waits_.check(); }  // to be called when the map or holds() has
 
  private:
-  struct Wait {
-    std::function<bool()> holds;
-    Done done;
-    std::unique_ptr<io::Timer> deadline;
-  };
   std::vector<const map::Volume*> indexed(const std::string& key);
 
   io::Host& host_;
-  CallApi api_;
-  std::list<Wait> waits_;
-  io::Timer again_;
-  bool looks_ = false;  // at them, soon
+  api::AsyncClient& client_;
+  io::Conditions waits_;
   // By tags that a row has from its beginning; ids grow, so only new rows have to be looked at.
   std::multimap<std::string, VolumeId> index_;
   VolumeId indexed_to_ = 0;
-  Lifetime life_;
 };
 
 // Whether something is being received in it. One that somebody has renamed is that person's volume.

@@ -6,7 +6,6 @@
 #include "access/client/servers.h"
 #include "backup/sites/home.h"
 #include "platform/base/client_id.h"
-#include "platform/base/lifetime.h"
 
 namespace sp::sites {
 
@@ -15,36 +14,31 @@ namespace {
 // An attachment that lasts so long is told to people, with the program that has it.
 constexpr auto shown_after = std::chrono::seconds(1);
 
+using Attaching = Task<Result<std::unique_ptr<Attached>>>;
+
 class ClientHome final : public Home {
  public:
-  ClientHome(io::Host& host, client::StandaloneOptions options, CallApi api, Done ready);
+  ClientHome(io::Host& host, client::StandaloneOptions options, api::AsyncClient& client);
+  Task<Status> await_registration();
 
   const map::Map& map() const override { return member_->map(); }
   int64_t now_s() const override {
     const int64_t now_ms = member_->time().now_ms;
     return (now_ms > 0 ? now_ms : clock_.wall_ms()) / 1000;
   }
-  void attach(VolumeId volume, map::Rights rights,
-              Gives<std::unique_ptr<Attached>> attached) override;
+  Attaching attach(VolumeId volume, map::Rights rights) override;
   bool holds(VolumeId volume) const override { return held_.contains(volume); }
   bool holds_any() const override { return !held_.empty(); }
 
  private:
   class Held;
-  struct Wish {
-    VolumeId volume = 0;
-    map::Rights rights = map::Rights::read_only;
-    Gives<std::unique_ptr<Attached>> attached;
-    io::Instant deadline;
-  };
-  using WishPtr = std::shared_ptr<Wish>;
   bool is_registered() const;
-  void take_over();
   void map_changed();
   member::Report make_report() const;
-  void reassign(const WishPtr& wish);
-  void open(const WishPtr& wish, const Status& confirmed);
-  void give_back(VolumeId volume, uint32_t generation);
+  Task<Result<uint64_t>> propose(map::Command command, io::Instant deadline);
+  Task<Status> reassign(VolumeId volume, map::Rights rights);
+  Attaching open(VolumeId volume, map::Rights rights);
+  Task<> give_back(VolumeId volume, uint32_t generation);
 
   const io::Clock& clock_;
   client::StandaloneOptions options_;
@@ -53,8 +47,8 @@ class ClientHome final : public Home {
   std::map<VolumeId, client::Volume*> held_;  // null while it is being attached or given back
   std::shared_ptr<client::Servers> servers_;
   std::unique_ptr<member::Member> member_;
-  Done ready_;
-  Lifetime life_;
+  Resolver<Status> registered_;
+  io::TaskGroup tasks_;
 };
 
 class ClientHome::Held final : public Attached {
@@ -73,7 +67,7 @@ class ClientHome::Held final : public Attached {
   }
   ~Held() override {
     volume_->detaching();
-    home_.give_back(options_.volume, options_.generation);
+    home_.tasks_.add(home_.give_back(options_.volume, options_.generation));
   }
   client::BlockDevice& device() override { return *volume_; }
 
@@ -90,13 +84,12 @@ bool is_open(const Result<uint64_t>& index) {
   return code == Code::transient || code == Code::timed_out || code == Code::unreachable;
 }
 
-ClientHome::ClientHome(io::Host& host, client::StandaloneOptions options, CallApi api, Done ready)
-    : Home(host, std::move(api)),
+ClientHome::ClientHome(io::Host& host, client::StandaloneOptions options, api::AsyncClient& client)
+    : Home(host, client),
       clock_(host.clock),
       options_(std::move(options)),
       client_(client_of(options_.node, options_.instance)),
-      start_id_(host.random.number() | 1),
-      ready_(std::move(ready)) {
+      start_id_(host.random.number() | 1) {
   member::Options member;
   member.key = options_.key;
   member.self.cluster = options_.cluster;
@@ -113,15 +106,6 @@ ClientHome::ClientHome(io::Host& host, client::StandaloneOptions options, CallAp
   events.map_changed = [this](const std::vector<map::Change>&) { map_changed(); };
   events.make_report = [this] { return make_report(); };
   member_ = member::Member::start(host, std::move(member), std::move(events));
-  const auto fail = [this](const Error& why) {
-    if (const Done tell = std::exchange(ready_, nullptr)) tell(why);
-  };
-  member_->confirm(1, options_.timeout, life_.guard([fail](const Status& status) {
-    if (!status.ok() && status.error().code() == Code::not_authorised) fail(status.error());
-  }));
-  host.reactor.later(options_.timeout, life_.guard([fail] {
-    fail(Error(Code::unreachable, "the beacon of this node does not answer, or has no quorum"));
-  }));
 }
 
 bool ClientHome::is_registered() const {
@@ -129,18 +113,25 @@ bool ClientHome::is_registered() const {
   return self != map().services.end() && self->second.up && self->second.start_id == start_id_;
 }
 
-// What a killed process with this number had attached would count as in use while this one lives.
-void ClientHome::take_over() {
+Task<Status> ClientHome::await_registration() {
+  auto registered = Task<Status>::from_callback([this](auto resolve) { registered_ = resolve; });
+  member_->confirm(1, options_.timeout, [refuse = registered_](const Status& status) {
+    if (!status.ok() && status.error().code() == Code::not_authorised) refuse(status);
+  });
+  SP_AWAIT_DONE(io::wait_at_most(host().reactor, registered, options_.timeout));
+  if (!registered.is_done())
+    co_return Error(Code::unreachable, "the beacon of this node does not answer, or has no quorum");
+  SP_CO_CHECK(registered.take());
+  // What a killed process with this number had attached would count as in use while this one lives.
   for (const auto& [key, row] : map().attachments)
-    if (row.client == client_) give_back(row.volume, row.generation);
-  host().reactor.post(life_.guard(
-      [ready = std::make_shared<Done>(std::exchange(ready_, nullptr))] { (*ready)({}); }));
+    if (row.client == client_) tasks_.add(give_back(row.volume, row.generation));
+  co_return {};
 }
 
 void ClientHome::map_changed() {
   for (const auto& [id, volume] : held_)
     if (volume != nullptr) volume->map_changed();
-  if (ready_ && is_registered()) take_over();
+  if (registered_.is_awaited() && is_registered()) registered_();
   changed();
 }
 
@@ -155,68 +146,68 @@ member::Report ClientHome::make_report() const {
   return report;
 }
 
-// A client has one attachment of a volume, so those who want the same one take turns.
-void ClientHome::attach(VolumeId volume, map::Rights rights,
-                        Gives<std::unique_ptr<Attached>> attached) {
-  if (held_.try_emplace(volume).second)
-    return reassign(std::make_shared<Wish>(
-        Wish{volume, rights, std::move(attached), clock_.now() + options_.timeout}));
-  until(
-      "a volume that this session reads already", [this, volume] { return !holds(volume); },
-      [this, volume, rights, attached = std::move(attached)](const Status& free) {
-        free.ok() ? attach(volume, rights, attached) : attached(free.error());
-      });
-}
-
-void ClientHome::reassign(const WishPtr& wish) {
-  const bool writes = wish->rights == map::Rights::read_write;
-  map::Reassignment change{.volume = wish->volume};
-  (writes ? change.read_write : change.read_only).push_back(client_);
-  member_->command(
-      map::Reassign{{change}, writes}, life_.guard([this, wish](const Result<uint64_t>& index) {
-        if (is_open(index) && clock_.now() < wish->deadline)
-          return host().reactor.later(limits::command_retry,
-                                      life_.guard([this, wish] { reassign(wish); }));
-        if (!index.ok()) return open(wish, index.error());
-        member_->confirm(
-            *index, options_.timeout,
-            life_.guard([this, wish](const Status& confirmed) { open(wish, confirmed); }));
-      }));
-}
-
-void ClientHome::open(const WishPtr& wish, const Status& confirmed) {
-  const map::Attachment* const row = map().attachment(wish->volume, client_);
-  if (confirmed.ok() && row != nullptr) {
-    const client::VolumeOptions options{.volume = wish->volume,
-                                        .generation = row->generation,
-                                        .read_only = wish->rights == map::Rights::read_only,
-                                        .room_wait = options_.room_wait};
-    return wish->attached(std::unique_ptr<Attached>(std::make_unique<Held>(*this, options)));
+// Repeats the command until its outcome is known.
+Task<Result<uint64_t>> ClientHome::propose(map::Command command, io::Instant deadline) {
+  while (true) {
+    auto index = Task<Result<uint64_t>>::from_callback(
+        [&](auto resolve) { member_->command(command, resolve); });
+    co_await index;
+    if (!is_open(index.value()) || clock_.now() >= deadline) co_return index.take();
+    SP_AWAIT_DONE(io::delay(host().reactor, limits::command_retry));
   }
-  give_back(wish->volume, row == nullptr ? 0 : row->generation);
-  wish->attached(confirmed.ok() ? Error(Code::closed, "another session has taken the volume")
-                                : confirmed.error());
 }
 
-void ClientHome::give_back(VolumeId volume, uint32_t generation) {
+// The Home owns the task, so that the attachment is given back if the caller has been cancelled.
+Attaching ClientHome::attach(VolumeId volume, map::Rights rights) {
+  return Attaching::from_callback([&](auto resolve) { tasks_.add(open(volume, rights), resolve); });
+}
+
+Task<Status> ClientHome::reassign(VolumeId volume, map::Rights rights) {
+  const bool writes = rights == map::Rights::read_write;
+  map::Reassignment wanted{.volume = volume};
+  (writes ? wanted.read_write : wanted.read_only).push_back(client_);
+  SP_AWAIT(const uint64_t index,
+           propose(map::Reassign{{wanted}, writes}, clock_.now() + options_.timeout));
+  SP_AWAIT_RETURN(Task<Status>::from_callback(
+      [&](auto resolve) { member_->confirm(index, options_.timeout, resolve); }));
+}
+
+Attaching ClientHome::open(VolumeId volume, map::Rights rights) {
+  // A client has one attachment of a volume, so those who want the same one take turns.
+  SP_AWAIT_CHECK(until("a volume that this session reads already", [&] { return !holds(volume); }));
   held_[volume] = nullptr;
-  member_->command(map::AttachmentGone{volume, client_, generation},
-                   life_.guard([this, volume, generation](const Result<uint64_t>& index) {
-                     if (is_open(index))
-                       return host().reactor.later(limits::command_retry,
-                                                   life_.guard([this, volume, generation] {
-                                                     give_back(volume, generation);
-                                                   }));
-                     held_.erase(volume);
-                     changed();
-                   }));
+  SP_AWAIT_VALUE(const Status confirmed, reassign(volume, rights));
+  const map::Attachment* const row = map().attachment(volume, client_);
+  if (!confirmed.ok() || row == nullptr) {
+    tasks_.add(give_back(volume, row == nullptr ? 0 : row->generation));
+    SP_CO_CHECK(confirmed);
+    co_return Error(Code::closed, "another session has taken the volume");
+  }
+  const client::VolumeOptions options{.volume = volume,
+                                      .generation = row->generation,
+                                      .read_only = rights == map::Rights::read_only,
+                                      .room_wait = options_.room_wait};
+  co_return std::make_unique<Held>(*this, options);
+}
+
+// It is refused if the attachment has ended already.
+Task<> ClientHome::give_back(VolumeId volume, uint32_t generation) {
+  held_[volume] = nullptr;
+  SP_AWAIT_DONE(io::best_effort(
+      propose(map::AttachmentGone{volume, client_, generation}, io::Instant::never())));
+  held_.erase(volume);
+  changed();
 }
 
 }  // namespace
 
-std::unique_ptr<Home> Home::join(io::Host& host, client::StandaloneOptions options, CallApi api,
-                                 Done ready) {
-  return std::make_unique<ClientHome>(host, std::move(options), std::move(api), std::move(ready));
+Task<Result<std::unique_ptr<Home>>> Home::join(io::Host& host, client::StandaloneOptions options,
+                                               api::AsyncClient& client) {
+  auto home = std::make_unique<ClientHome>(host, std::move(options), client);
+  SP_AWAIT_VALUE(const Status registered, home->await_registration());
+  SP_AWAIT_DONE(io::next_turn(host.reactor));  // its Member must not be destroyed in a callback
+  SP_CO_CHECK(registered);
+  co_return std::move(home);
 }
 
 }  // namespace sp::sites

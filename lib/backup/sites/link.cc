@@ -291,7 +291,7 @@ struct Link::State : std::enable_shared_from_this<State> {
   uint32_t number = 0, number_last = 0, number_heard = 0;
   size_t filled = 0, unread = 0, written = 0;
   uint64_t bytes_read = 0, bytes_written = 0;
-  std::map<uint32_t, Gives<api::Value>> open;
+  std::map<uint32_t, Resolver<Result<api::Value>>> open;
   std::map<uint32_t, Incoming> incoming;
   std::map<uint32_t, Outgoing> outgoing;
 };
@@ -379,14 +379,17 @@ void Link::set_patience(io::Duration patience) {
   if (!state_->closed) state_->look_at_time();
 }
 
-uint32_t Link::ask(const std::string& json, Gives<api::Value> answered) {
+Task<Result<api::Value>> Link::ask(const std::string& json) {
   const uint32_t number = ++state_->number_last;
-  state_->open.emplace(number, std::move(answered));
+  auto answer = Task<Result<api::Value>>::from_callback(
+      [&](auto resolve) { state_->open.emplace(number, resolve); });
   state_->put("call", number, as_bytes(json));
   if (state_->closed)
     state_->host.reactor.post(state_->kept([state = state_.get()] { state->fail_questions(); }));
-  return number;
+  return answer;
 }
+
+uint32_t Link::last_question() const { return state_->number_last; }
 
 void Link::answer(uint32_t number, const Result<std::string>& json) {
   if (json.ok()) return state_->put("good", number, as_bytes(*json));

@@ -5,13 +5,14 @@
 // may destroy the Link. Its sources and sinks may outlive it; they are closed then.
 #pragma once
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "api/value.h"
-#include "backup/sites/done.h"
 #include "backup/stream/byte_stream.h"
+#include "platform/base/task.h"
 #include "platform/io/host.h"
 
 namespace sp::sites {
@@ -33,6 +34,11 @@ std::optional<FrameHead> parse_frame_head(std::string_view text);  // of frame_h
 // What a peer says, fit for a terminal and a log.
 std::string printable(std::string_view text);
 
+template <class T>
+Status status_of(const Result<T>& result) {
+  return result.ok() ? Status() : Status(result.error());
+}
+
 class Link {
  public:
   struct Events {
@@ -46,9 +52,9 @@ class Link {
   // Code::timed_out closes it when nothing has moved in either direction for so long.
   void set_patience(io::Duration patience);
 
-  // The number of the question, which is that of its stream. An answer that comes never: the error
-  // that has closed the link.
-  uint32_t ask(const std::string& json, Gives<api::Value> answered);
+  // If no answer comes, it yields the error that has closed the link.
+  Task<Result<api::Value>> ask(const std::string& json);
+  uint32_t last_question() const;  // its number, which is also that of its stream
   void answer(uint32_t number, const Result<std::string>& json);
   // The stream of a question, opened in the turn that asks or hears it. Who lets go of one end
   // early ends the other one: the source as a pipe does, the sink with Code::closed.

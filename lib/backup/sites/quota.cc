@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/calls/lists.h"
 #include "backup/stream/catalogue.h"
 #include "platform/base/planted.h"
 #include "platform/base/units.h"
@@ -52,27 +53,28 @@ Status Quota::take_row(const replicate::Head& head) {
   return {};
 }
 
-void Quota::after_count(std::function<void(const Status&)> then) {
-  if (counted_at_ && home_.host().clock.now() - *counted_at_ < count_interval) return then({});
-  waiting_.push_back(std::move(then));
-  if (waiting_.size() == 1) count_bytes();
+// All streams that wait share one count.
+Task<Status> Quota::await_recent_count() {
+  if (counted_at_ && home_.host().clock.now() - *counted_at_ < count_interval) return Status();
+  auto counted = Task<Status>::from_callback([this](auto resolve) { waiting_.push_back(resolve); });
+  if (waiting_.size() == 1)
+    counting_.add(count_bytes(), [this](const Status& status) {
+      for (const Resolver<Status>& resolve : std::exchange(waiting_, {})) resolve(status);
+    });
+  return counted;
 }
 
-void Quota::take_bytes(const std::shared_ptr<const Stream>& stream,
-                       const std::string& template_name, uint64_t bytes, Done done) {
-  after_count([this, stream, template_name, bytes, done = std::move(done)](const Status& counted) {
-    const Status booked = counted.ok() ? book(template_name, bytes) : counted;
-    const map::Volume* const refused =
-        counted.ok() && !booked.ok() ? refused_to_drop(*stream) : nullptr;
-    if (refused == nullptr) return done(booked);
-    home_.remove_volume(refused->id, life_.guard([this, stream, template_name, bytes, done,
-                                                  booked = Status(booked.error()),
-                                                  id = refused->id](const Status&) {
-      if (home_.row(id) != nullptr) return done(booked);
-      counted_at_.reset();
-      take_bytes(stream, template_name, bytes, done);
-    }));
-  });
+Task<Status> Quota::take_bytes(Stream& stream, std::string template_name, uint64_t bytes) {
+  while (true) {
+    SP_AWAIT_CHECK(await_recent_count());
+    const Status booked = book(template_name, bytes);
+    const map::Volume* const refused = booked.ok() ? nullptr : refused_to_drop(stream);
+    if (refused == nullptr) co_return booked;
+    const VolumeId id = refused->id;
+    SP_AWAIT_DONE(io::best_effort(home_.remove_volume(id)));
+    if (home_.row(id) != nullptr) co_return booked;
+    counted_at_.reset();
+  }
 }
 
 // The one that has come furthest. Two whole copies that cannot fit would take turns without end. So
@@ -100,37 +102,30 @@ const map::Volume* Quota::refused_to_drop(const Stream& stream) {
   return found;
 }
 
-void Quota::note_refusal(const std::string& identity, Done done) {
-  const map::Volume* const landing = home_.landing(identity, site_.name);
-  if (landing == nullptr || landing->tags.contains(no_room_tag))
-    return home_.until(
-        "", [] { return true; }, std::move(done));
-  api::Json json;
-  put_pairs(json.begin_object(), "tags", {{no_room_tag, "1"}});
-  home_.post("VolumeUpdate/" + home_.path_of(landing->id), json.end_object().take(),
-             std::move(done));
+// What has arrived of its point stays, to go on when there is room. But it gives way to others.
+Task<> Quota::note_refusal(Stream stream) {
+  stream.companions.insert(stream.head.snapshot);
+  std::vector<Task<Status>> marks;
+  for (const std::string& identity : stream.companions) {
+    const map::Volume* const landing = home_.landing(identity, site_.name);
+    if (landing != nullptr && !landing->tags.contains(no_room_tag))
+      marks.push_back(home_.tag_volume(landing->id, {{no_room_tag, "1"}}));
+  }
+  for (Task<Status>& mark : marks) co_await mark;
 }
 
-void Quota::count_bytes() {
-  const auto take_used = life_.guard([this](const Result<api::Value>& used) {
-    if (used.ok()) used_bytes_ = static_cast<uint64_t>((*used)[site_.name].integer_or_zero());
-    counted(status_of(used));
-  });
-  home_.get("VolumeTemplatesStatus", life_.guard([this, take_used](const Result<api::Value>& rows) {
-    if (!rows.ok()) return counted(rows.error());
-    for (const api::Value& row : rows->elements()) {
-      const api::Value& stored = row["stored"];
-      const int64_t left =
-          stored["free"].integer_or_zero() - stored["capacity"].integer_or_zero() / 10;
-      free_bytes_[row["name"].text_or_empty()] = static_cast<uint64_t>(std::max<int64_t>(left, 0));
-    }
-    site_.room_bytes == 0 ? counted({}) : home_.get("SpSitesSpace", take_used);
-  }));
-}
-
-void Quota::counted(const Status& status) {
-  if (status.ok()) counted_at_ = home_.host().clock.now();
-  for (const Done& done : std::exchange(waiting_, {})) life_.guard(done)(status);
+Task<Status> Quota::count_bytes() {
+  SP_AWAIT(const auto templates, home_.client().call(api::VolumeTemplatesStatus()));
+  for (const api::TemplateSpace& row : templates) {
+    const int64_t left = row.stored.free_bytes - row.stored.capacity_bytes / 10;
+    free_bytes_[row.name] = static_cast<uint64_t>(std::max<int64_t>(left, 0));
+  }
+  if (site_.room_bytes != 0) {
+    SP_AWAIT(auto used, home_.client().call(api::SpSitesSpace()));
+    used_bytes_ = used[site_.name];
+  }
+  counted_at_ = home_.host().clock.now();
+  co_return {};
 }
 
 Status Quota::book(const std::string& template_name, uint64_t bytes) {

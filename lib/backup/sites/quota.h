@@ -11,7 +11,6 @@
 
 #include "backup/sites/home.h"
 #include "backup/stream/stream_format.h"
-#include "platform/base/lifetime.h"
 
 namespace sp::sites {
 
@@ -25,16 +24,14 @@ class Quota {
     replicate::Head head;
     std::set<std::string> companions;  // of its point, by identity: they have arrived, and stay
   };
-  // Code::no_space. `done` may run inside the call.
-  void take_bytes(const std::shared_ptr<const Stream>& stream, const std::string& template_name,
-                  uint64_t bytes, Done done);
-  void note_refusal(const std::string& identity, Done done);
+  // Code::no_space.
+  Task<Status> take_bytes(Stream& stream, std::string template_name, uint64_t bytes);
+  Task<> note_refusal(Stream stream);
 
  private:
   void count_rows();
-  void count_bytes();
-  void counted(const Status& status);
-  void after_count(std::function<void(const Status&)> then);
+  Task<Status> count_bytes();
+  Task<Status> await_recent_count();
   const map::Volume* refused_to_drop(const Stream& stream);
   Status book(const std::string& template_name, uint64_t bytes);
 
@@ -45,8 +42,8 @@ class Quota {
   uint64_t used_bytes_ = 0;
   std::map<std::string, uint64_t> free_bytes_;  // by template
   std::optional<io::Instant> counted_at_;
-  std::vector<Done> waiting_;  // for the count
-  Lifetime life_;
+  std::vector<Resolver<Status>> waiting_;  // for the count
+  io::TaskGroup counting_;
 };
 
 }  // namespace sp::sites

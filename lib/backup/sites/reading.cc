@@ -20,31 +20,23 @@ std::string plain_name(const map::Map& map, const map::Volume& snapshot) {
   return good ? name : api::global_id_of(api::identity_of(map, snapshot));
 }
 
-Departure::Departure(Home& home, const Parcel& parcel, std::unique_ptr<replicate::ByteSink> sink,
-                     Done done)
-    : home_(home), parcel_(parcel), sink_(std::move(sink)), done_(std::move(done)) {
-  home.attach(parcel.snapshot, map::Rights::read_only,
-              life_.guard([this](Result<std::unique_ptr<Attached>> attached) {
-                if (const Status begun = begin(std::move(attached)); !begun.ok()) end(begun);
-              }));
-}
+namespace {
 
-Status Departure::begin(Result<std::unique_ptr<Attached>> attached) {
-  SP_TRY(attached_, std::move(attached));
-  const map::Volume *const snapshot = home_.row(parcel_.snapshot), *const base =
-                                                                       home_.row(parcel_.base);
-  if (snapshot == nullptr || (base == nullptr && parcel_.base != 0))
+Result<replicate::Head> head_of_parcel(const Home& home, const Parcel& parcel) {
+  const map::Volume* const snapshot = home.row(parcel.snapshot);
+  const map::Volume* const base = home.row(parcel.base);
+  if (snapshot == nullptr || (base == nullptr && parcel.base != 0))
     return Error(Code::stale, "the snapshot, or its base, was deleted meanwhile");
-  replicate::Head head{.snapshot = api::identity_of(home_.map(), *snapshot),
-                       .name = plain_name(home_.map(), *snapshot),
-                       .base = base == nullptr ? "" : api::identity_of(home_.map(), *base),
+  replicate::Head head{.snapshot = api::identity_of(home.map(), *snapshot),
+                       .name = plain_name(home.map(), *snapshot),
+                       .base = base == nullptr ? "" : api::identity_of(home.map(), *base),
                        .template_name = snapshot->template_name,
                        .size_bytes = snapshot->size_bytes,
-                       .start = parcel_.start,
+                       .start = parcel.start,
                        .created_ms = std::max<int64_t>(snapshot->created_ms, 0)};
   size_t bytes = 0;
   if (!snapshot->tenant.empty() && !SP_PLANTED_BUG(point_forgets_owner))
-    head.tags[map::owner_tag] = map::owner_to_tag(map::owner_named(home_.map(), snapshot->tenant));
+    head.tags[map::owner_tag] = map::owner_to_tag(map::owner_named(home.map(), snapshot->tenant));
   for (const auto& [name, value] : snapshot->tags) {
     if (name.starts_with("sp-")) continue;
     head.tags.emplace(name, value);
@@ -54,57 +46,43 @@ Status Departure::begin(Result<std::unique_ptr<Attached>> attached) {
     return Error(Code::refused, fmt::format("'{}' has too many tags to be sent", head.name));
   if (head.start > head.size_bytes || head.start % limits::block_bytes != 0)
     return Error(Code::invalid, "a stream cannot go on at that place");
-  client::BlockDevice& device = attached_->device();
-  sending_.emplace(home_.host(), device, *device.inventory(), std::move(sink_), head, parcel_.base,
-                   [this](const Status& sent) { end(sent); });
-  return {};
+  return head;
 }
 
-void Departure::end(const Status& outcome) {
-  // Not inside what is destroyed here.
-  home_.host().reactor.post(life_.guard([this, outcome = outcome] {
-    sink_.reset();
-    sending_.reset();
-    attached_.reset();
-    std::exchange(done_, nullptr)(outcome);
-  }));
+}  // namespace
+
+Task<Status> send_stream(Home& home, Parcel parcel, std::unique_ptr<replicate::ByteSink> sink) {
+  SP_AWAIT(const auto attached, home.attach(parcel.snapshot, map::Rights::read_only));
+  SP_CO_TRY(const replicate::Head head, head_of_parcel(home, parcel));
+  client::BlockDevice& device = attached->device();
+  std::optional<replicate::Sending> sending;
+  auto sent = Task<Status>::from_callback([&](auto resolve) {
+    sending.emplace(home.host(), device, *device.inventory(), std::move(sink), head, parcel.base,
+                    resolve);
+  });
+  co_await sent;
+  SP_AWAIT_DONE(io::next_turn(home.host().reactor));  // not inside what is destroyed here
+  co_return sent.take();
 }
 
-Digesting::Digesting(Home& home, VolumeId snapshot, std::function<void()> moves,
-                     Gives<std::string> done)
-    : moves_(std::move(moves)), done_(std::move(done)) {
-  home.attach(snapshot, map::Rights::read_only,
-              life_.guard([this, &home](Result<std::unique_ptr<Attached>> attached) {
-                if (!attached.ok()) return end(attached.error());
-                attached_ = std::move(attached).value();
-                client::BlockDevice& device = attached_->device();
-                add(device.size_bytes());
-                scan_.emplace(home.host(), device, *device.inventory(),
-                              replicate::ScanOptions{.with_zeros = false});
-                step();
-              }));
-}
-
-void Digesting::add(uint64_t number) { digest_ = crc64(struct_bytes(number), digest_); }
-
-void Digesting::step() {
-  scan_->next([this](const Result<std::optional<replicate::Range>>& range) {
-    if (!range.ok()) return end(range.error());
-    if (!*range) return end(fmt::format("{:016x}", digest_));
-    const Bytes content = (*range)->content();
+Task<Result<std::string>> digest_of(Home& home, VolumeId snapshot, std::function<void()> moves) {
+  SP_AWAIT(const auto attached, home.attach(snapshot, map::Rights::read_only));
+  client::BlockDevice& device = attached->device();
+  uint64_t digest = 0;
+  const auto add = [&digest](uint64_t number) { digest = crc64(struct_bytes(number), digest); };
+  add(device.size_bytes());
+  replicate::Scan scan(home.host(), device, *device.inventory(), {.with_zeros = false});
+  using NextRange = Task<Result<std::optional<replicate::Range>>>;
+  while (true) {
+    SP_AWAIT(const auto range, NextRange::from_callback([&](auto resolve) { scan.next(resolve); }));
+    if (!range) co_return fmt::format("{:016x}", digest);
+    const Bytes content = range->content();
     for (size_t at = 0; at < content.size(); at += limits::block_bytes) {
-      if (!SP_PLANTED_BUG(sites_digest_forgets_places)) add((*range)->offset + at);
+      if (!SP_PLANTED_BUG(sites_digest_forgets_places)) add(range->offset + at);
       add(crc64(content.subspan(at, limits::block_bytes)));
     }
-    moves_();
-    step();
-  });
-}
-
-void Digesting::end(Result<std::string> digest) {
-  scan_.reset();
-  attached_.reset();
-  std::exchange(done_, nullptr)(std::move(digest));
+    moves();
+  }
 }
 
 }  // namespace sp::sites

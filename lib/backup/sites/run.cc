@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <deque>
 
 #include "backup/sites/errands.h"
+#include "backup/sites/server.h"
 #include "backup/sites/transfer.h"
 
 namespace sp::sites {
@@ -26,67 +28,102 @@ std::string how_of(const Shipment& shipment) {
 
 std::string key_of(const Shipment& shipment) { return shipment.entity + " " + shipment.label; }
 
-}  // namespace
+class Run {
+ public:
+  Run(Caller& caller, RunOptions options) : caller_(caller), options_(std::move(options)) {}
+  Task<Report> run();
 
-Status Report::status() const {
-  if (!trouble.ok()) return trouble;
-  const auto fails = [](const Outcome& outcome) { return !outcome.status.ok(); };
-  const auto first = std::find_if(outcomes.begin(), outcomes.end(), fails);
-  if (first == outcomes.end()) return {};
-  return Error(first->status.error())
-      .with(fmt::format("{} of {} failed, the first is {}",
-                        std::count_if(first, outcomes.end(), fails), outcomes.size(),
-                        first->entity));
+ private:
+  Task<Status> read_state();
+  Task<> survey();
+  void forgive_failures();
+  Task<> fulfil(std::string key, std::string wish);
+  void plan();
+  void take_tags(std::map<VolumeId, Pairs> changes);
+  Task<> tell_ending(Ending ending);
+  bool is_meant(const Shipment& shipment) const;
+  Status may_go(const Shipment& shipment) const;
+  void start_queued();
+  void start(Task<> work);
+  Task<> ship(Shipment shipment);
+  void shipped(const Shipment& shipment, const Result<uint64_t>& bytes);
+  void abandon(const Shipment& shipment);
+  void note(const Status& status);
+  Task<> noted(Task<Status> task);
+
+  Caller& caller_;
+  Home& home_ = caller_.home();
+  RunOptions options_;
+  care::Config config_;
+  Holdings holdings_;
+  std::set<std::string> arrived_;  // since the site was last asked
+  VolumeId horizon_ = 0;
+  std::deque<Shipment> shipments_;
+  std::deque<std::function<Task<>()>> chores_, wishes_;
+  std::map<std::string, Shipment> shipping_;     // by entity
+  std::set<VolumeId> unreadable_;                // snapshots
+  std::map<std::string, uint32_t> failures_;     // by entity and label
+  std::map<std::string, io::Instant> given_up_;  // of those, what was tried and when last
+  std::set<std::string> wished_;
+  std::set<VolumeId> endings_told_;
+  bool site_hears_endings_ = true;  // one of version 0.1.0 does not
+  bool plan_again_ = false, survey_again_ = false;
+  io::Instant next_survey_;
+  Report report_;
+  io::Wakeup progress_{home_.host().reactor};
+  io::TaskGroup working_;
+};
+
+Task<Report> Run::run() {
+  Link& link = caller_.link();
+  // The next run has the new section, and goes on where this one ends.
+  const Task<> watching = close_when_site_changes(home_, link, caller_.site());
+  Task<> surveying = survey();
+  while (true) {
+    start_queued();
+    const bool is_idle = working_.size() == 0 && surveying.is_done();
+    const bool may_survey = surveying.is_done() && !link.is_closed();
+    const io::Instant now = home_.host().clock.now();
+    if (may_survey && (now >= next_survey_ || (is_idle && survey_again_))) {
+      surveying = survey();
+    } else if (!is_idle) {
+      SP_AWAIT_DONE(progress_.wait(may_survey ? io::Timeout(next_survey_ - now) : std::nullopt));
+    } else {
+      if (survey_again_) note(Error(Code::unreachable, "the link broke: the next run goes on"));
+      if (!plan_again_) break;
+      plan();
+    }
+  }
+  if (!link.is_closed() && options_.entities.empty() && !options_.dry_run)
+    SP_AWAIT_DONE(noted(note_copies(caller_)));
+  co_return std::move(report_);
 }
 
-Run::Run(Caller& caller, RunOptions options, std::function<void(Report)> done)
-    : caller_(caller),
-      home_(caller.home()),
-      options_(std::move(options)),
-      done_(std::move(done)),
-      tick_(home_.host().reactor) {
-  survey();
-}
-
-void Run::survey() {
-  surveying_ = true;
-  survey_again_ = false;
+Task<Status> Run::read_state() {
   arrived_.clear();
-  const auto have = life_.guard([this](Result<Holdings> holdings) {
-    if (!holdings.ok()) return surveyed(holdings.error());
-    holdings_ = std::move(holdings).value();
-    holdings_.snapshots.merge(arrived_);
-    if (!options_.entities.empty() || options_.dry_run) return surveyed({});
-    home_.read_bucket(api::wishes_bucket, life_.guard([this](const Result<Pairs>& bucket) {
-      if (bucket.ok()) take_wishes(*bucket);
-      surveyed(status_of(bucket));
-    }));
-  });
-  home_.read_policies(life_.guard([this, have](Result<care::Config> config) {
-    if (!config.ok()) return surveyed(config.error());
-    config_ = std::move(config).value();
-    caller_.have(have);
-  }));
+  SP_AWAIT(config_, home_.read_policies());
+  SP_AWAIT(holdings_, caller_.have());
+  holdings_.snapshots.merge(arrived_);
+  if (!options_.entities.empty() || options_.dry_run) co_return {};
+  SP_AWAIT(const Pairs bucket, home_.read_bucket(api::wishes_bucket));
+  for (const std::string& key : open_wishes(bucket, caller_.site().name))
+    if (wished_.insert(key).second)
+      wishes_.emplace_back([this, key, wish = bucket.at(key)] { return fulfil(key, wish); });
+  co_return {};
 }
 
-void Run::surveyed(const Status& status) {
-  surveying_ = false;
-  note(status);
-  if (status.ok()) {
+Task<> Run::survey() {
+  survey_again_ = false;
+  SP_AWAIT_VALUE(const Status read, read_state());
+  note(read);
+  if (read.ok()) {
     horizon_ = home_.map().cluster.volume_last;
     forgive_failures();
     plan();
-    if (!shipping_.empty() && options_.heard)
-      begin([this](const Done& done) {
-        options_.heard([done](const Status&) { done({}); });
-        return nullptr;
-      });
+    if (!shipping_.empty() && options_.heard) start(options_.heard());
   }
-  tick_.arm(survey_interval, [this] {
-    look_at_site();
-    if (!surveying_ && !caller_.link().is_closed()) survey();
-  });
-  go_on();
+  next_survey_ = home_.host().clock.now() + survey_interval;
+  progress_.signal();
 }
 
 // One copy can keep a run going for weeks, and no other run begins meanwhile. Shipments that fail
@@ -98,28 +135,12 @@ void Run::forgive_failures() {
     if (lasts && home_.host().clock.now() - when >= retry_interval) failures_[key] = tries_max - 1;
 }
 
-// The next run has the new section, and goes on where this one ends.
-void Run::look_at_site() {
-  home_.read_site(caller_.site().name, life_.guard([this](const Result<api::Site>& now) {
-    if (now.ok() ? care::text_of(now->section) != care::text_of(caller_.site().section)
-                 : now.error().code() == Code::not_found)
-      caller_.link().close(Error(Code::transient, "the section of the site has changed"));
-  }));
-}
-
-void Run::take_wishes(const Pairs& bucket) {
-  for (const std::string& key : open_wishes(bucket, caller_.site().name)) {
-    if (!wished_.insert(key).second) continue;
-    wishes_.emplace_back([this, key, wish = bucket.at(key)](const Done& done) {
-      return grant_wish(caller_, key, wish, [this, key, done](const Result<uint64_t>& bytes) {
-        const size_t verb = key.find('/') + 1, id = key.rfind('/') + 1;
-        report_.outcomes.push_back({"~" + key.substr(id), "", key.substr(verb, id - verb - 1),
-                                    bytes.ok() ? *bytes : 0, status_of(bytes)});
-        wished_.erase(key);
-        done({});
-      });
-    });
-  }
+Task<> Run::fulfil(std::string key, std::string wish) {
+  SP_AWAIT_VALUE(const Result<uint64_t> bytes, grant_wish(caller_, key, std::move(wish)));
+  const size_t verb = key.find('/') + 1, id = key.rfind('/') + 1;
+  report_.outcomes.push_back({"~" + key.substr(id), "", key.substr(verb, id - verb - 1),
+                              bytes.ok() ? *bytes : 0, status_of(bytes)});
+  wished_.erase(key);
 }
 
 void Run::plan() {
@@ -152,14 +173,13 @@ void Run::plan() {
   if (options_.dry_run) return;
   take_tags(std::move(backlog.tags));
   if (options_.entities.empty())
-    for (const Ending& ending : backlog.endings) tell_ending(ending);
+    for (const Ending& ending : backlog.endings)
+      chores_.emplace_back([this, ending] { return tell_ending(ending); });
   if (!shipping_.empty()) return;  // the site's list is behind what is on its way
   for (const std::string& identity : backlog.abandoned) {
     holdings_.partial.erase(identity);
-    chores_.emplace_back([this, identity](const Done& done) {
-      caller_.ask("abandon", identity, "", [done](const Result<api::Value>&) { done({}); });
-      return nullptr;
-    });
+    chores_.emplace_back(
+        [this, identity] { return io::best_effort(caller_.ask("abandon", identity)); });
   }
 }
 
@@ -168,29 +188,20 @@ void Run::take_tags(std::map<VolumeId, Pairs> changes) {
     for (const Parcel& parcel : shipment.parcels)
       changes.erase(parcel.snapshot), changes.erase(parcel.base);
   for (const auto& [id, tags] : changes)
-    chores_.emplace_back([this, id = id, tags = tags](const Done& done) {
-      home_.tag_snapshot(id, tags, done);
-      return nullptr;
-    });
+    chores_.emplace_back(
+        [this, id = id, tags = tags] { return noted(home_.tag_snapshot(id, tags)); });
 }
 
-void Run::tell_ending(const Ending& ending) {
-  chores_.emplace_back([this, ending](const Done& done) {
-    if (!site_hears_endings_ || !endings_told_.insert(ending.snapshot).second) {
-      done({});
-      return nullptr;
-    }
-    caller_.ask("ended", ending.identity, fmt::format(R"("gone":{})", ending.gone),
-                life_.guard([this, ending, done](const Result<api::Value>& answer) {
-                  if (answer.ok())
-                    return home_.tag_snapshot(
-                        ending.snapshot,
-                        {{Ending::told_tag(caller_.site().name), ending.told_value()}}, done);
-                  if (answer.error().code() == Code::invalid) site_hears_endings_ = false;
-                  done({});
-                }));
-    return nullptr;
-  });
+Task<> Run::tell_ending(Ending ending) {
+  if (!site_hears_endings_ || !endings_told_.insert(ending.snapshot).second) co_return;
+  SP_AWAIT_VALUE(const auto told,
+                 caller_.ask("ended", ending.identity, fmt::format(R"("gone":{})", ending.gone)));
+  if (told.ok()) {
+    const Pairs tag{{Ending::told_tag(caller_.site().name), ending.told_value()}};
+    SP_AWAIT_DONE(noted(home_.tag_snapshot(ending.snapshot, tag)));
+  } else if (told.error().code() == Code::invalid) {
+    site_hears_endings_ = false;
+  }
 }
 
 bool Run::is_meant(const Shipment& shipment) const {
@@ -215,7 +226,7 @@ Status Run::may_go(const Shipment& shipment) const {
 }
 
 // Wishes first, as somebody waits for them; then chores, which are short.
-void Run::go_on() {
+void Run::start_queued() {
   if (caller_.link().is_closed()) {
     if (!shipments_.empty() || !wishes_.empty())
       note(Error(Code::unreachable, fmt::format("the link to site {} broke: the next run goes on",
@@ -225,7 +236,7 @@ void Run::go_on() {
   }
   while (working_.size() < caller_.welcome().at_once) {
     if (auto& queue = wishes_.empty() ? chores_ : wishes_; !queue.empty()) {
-      begin(queue.front());
+      start(queue.front()());
       queue.pop_front();
       continue;
     }
@@ -235,35 +246,20 @@ void Run::go_on() {
         shipments_.begin(), shipments_.end(),
         [full](const Shipment& one) { return full < full_copies_max || !one.is_full(); });
     if (next == shipments_.end()) break;
-    ship(std::move(*next));
+    start(ship(std::move(*next)));
     shipments_.erase(next);
   }
-  if (working_.empty() && !surveying_) drained();
 }
 
-void Run::begin(const Chore& chore) {
-  const uint64_t id = ++work_last_;
-  // Not inside what is destroyed then.
-  working_[id] = chore(life_.guard([this, id](const Status& status) {
-    note(status);
-    home_.host().reactor.post(life_.guard([this, id] {
-      working_.erase(id);
-      go_on();
-    }));
-  }));
+void Run::start(Task<> work) {
+  working_.add(std::move(work), [this](Nothing) { progress_.signal(); });
 }
 
-void Run::ship(Shipment shipment) {
-  const std::string entity = shipment.entity;
-  const Shipment& kept = shipping_[entity] = std::move(shipment);
-  begin([this, &kept](const Done& done) {
-    return std::make_shared<Shipping>(caller_, kept.parcels,
-                                      [this, &kept, done](const Result<uint64_t>& bytes) {
-                                        shipped(kept, bytes);
-                                        shipping_.erase(std::string(kept.entity));
-                                        done({});
-                                      });
-  });
+Task<> Run::ship(Shipment shipment) {
+  shipping_[shipment.entity] = shipment;
+  SP_AWAIT_VALUE(const Result<uint64_t> bytes, send_snapshots(caller_, shipment.parcels));
+  shipped(shipment, bytes);
+  shipping_.erase(shipment.entity);
 }
 
 void Run::shipped(const Shipment& shipment, const Result<uint64_t>& bytes) {
@@ -311,30 +307,36 @@ void Run::abandon(const Shipment& shipment) {
     if (row == nullptr) continue;
     const std::string identity = api::identity_of(home_.map(), *row);
     holdings_.partial.erase(identity);
-    wishes_.emplace_back([this, identity](const Done& done) {
-      caller_.ask("abandon", identity, "", [done](const Result<api::Value>&) { done({}); });
-      return nullptr;
-    });
+    wishes_.emplace_back(
+        [this, identity] { return io::best_effort(caller_.ask("abandon", identity)); });
   }
-}
-
-void Run::drained() {
-  const bool is_open = !caller_.link().is_closed();
-  if (survey_again_ && is_open) return survey();
-  if (survey_again_) note(Error(Code::unreachable, "the link broke: the next run goes on"));
-  if (plan_again_) {
-    plan();
-    return go_on();
-  }
-  if (is_open && options_.entities.empty() && !options_.dry_run &&
-      !std::exchange(copies_noted_, true))
-    return begin([this](const Done& done) { return note_copies(caller_, done); });
-  tick_.cancel();
-  if (const auto done = std::exchange(done_, nullptr)) done(std::move(report_));
 }
 
 void Run::note(const Status& status) {
   if (report_.trouble.ok()) report_.trouble = status;
+}
+
+Task<> Run::noted(Task<Status> task) {
+  co_await task;
+  note(task.value());
+}
+
+}  // namespace
+
+Status Report::status() const {
+  if (!trouble.ok()) return trouble;
+  const auto fails = [](const Outcome& outcome) { return !outcome.status.ok(); };
+  const auto first = std::find_if(outcomes.begin(), outcomes.end(), fails);
+  if (first == outcomes.end()) return {};
+  return Error(first->status.error())
+      .with(fmt::format("{} of {} failed, the first is {}",
+                        std::count_if(first, outcomes.end(), fails), outcomes.size(),
+                        first->entity));
+}
+
+Task<Report> send_backlog(Caller& caller, RunOptions options) {
+  Run run(caller, std::move(options));
+  SP_AWAIT_RETURN(run.run());
 }
 
 }  // namespace sp::sites

@@ -16,35 +16,49 @@ constexpr auto site_interval = std::chrono::seconds(30);
 constexpr auto wind_up_max = std::chrono::seconds(20), hello_patience = std::chrono::seconds(60);
 }  // namespace
 
-Server::Server(Home& home, std::string site, Pipes pipes, Done done, std::string ticket)
+Task<> close_when_site_changes(Home& home, Link& link, api::Site site) {
+  while (true) {
+    SP_AWAIT_DONE(io::delay(home.host().reactor, site_interval));
+    SP_AWAIT_VALUE(const Result<api::Site> now, home.read_site(site.name));
+    if (now.ok() ? care::text_of(now->section) != care::text_of(site.section)
+                 : now.error().code() == Code::not_found)
+      link.close(Error(Code::transient, "the section of the site has changed"));
+  }
+}
+
+Server::Server(Home& home, std::string site, Pipes pipes, std::string ticket)
     : home_(home),
       site_{.name = std::move(site)},
-      done_(std::move(done)),
       ticket_(std::move(ticket)),
       lanes_(home.host(), std::move(pipes)),
       link_(home.host(), lanes_.session(),
-            {.asked =
-                 [this](uint32_t number, const api::Value& json) {
-                   asked({number, json});
-                 },
-             .closed =
-                 [this](const Error& why) {
-                   if (why.code() != Code::closed)
-                     done_ = [done = done_, why](const Status&) { done(why); };
-                   wind_up(home_.host().clock.now() + wind_up_max);
-                 }}),
+            {.asked = [this](uint32_t number, const api::Value& json) { asked(number, json); },
+             .closed = [this](const Error& why) { closed_(why); }}),
       quota_(home, site_),
-      timer_(home.host().reactor) {
+      session_(run()) {
   link_.set_patience(hello_patience);
 }
 
-void Server::asked(const Question& question) {
-  if (++open_ > questions_open_max)
-    return link_.close(Error(Code::invalid, "too many questions at once"));
-  if (const Status taken = dispatch(question); !taken.ok()) reply(question.number, taken.error());
+Task<Status> Server::run() {
+  SP_AWAIT_VALUE(const Status why,
+                 Task<Status>::from_callback([this](auto resolve) { closed_ = resolve; }));
+  watching_.cancel();
+  // What has arrived is written and noted, so that the next session goes on from there.
+  const io::Instant deadline = home_.host().clock.now() + wind_up_max;
+  while ((questions_.size() > 0 || link_.is_writing()) && home_.host().clock.now() < deadline)
+    SP_AWAIT_DONE(io::delay(home_.host().reactor, std::chrono::milliseconds(5)));
+  questions_.cancel();
+  co_return why.error().code() == Code::closed ? Status() : why;
 }
 
-Status Server::dispatch(const Question& question) {
+void Server::asked(uint32_t number, const api::Value& json) {
+  if (questions_.size() >= questions_open_max)
+    return link_.close(Error(Code::invalid, "too many questions at once"));
+  questions_.add(dispatch({number, json}),
+                 [this, number](const Result<std::string>& reply) { link_.answer(number, reply); });
+}
+
+Server::Reply Server::dispatch(Question question) {
   static constexpr std::pair<std::string_view, Verb> verbs[] = {
       {"have", &Server::have},     {"receive", &Server::receive},
       {"name", &Server::name},     {"abandon", &Server::abandon},
@@ -53,62 +67,46 @@ Status Server::dispatch(const Question& question) {
       {"digest", &Server::digest}, {"terms", &Server::terms},
       {"ended", &Server::ended},   {"obstacles", &Server::obstacles}};
   const std::string verb = question.text("verb");
-  if (verb == "hello") return hello(question);
-  if (!welcomed_) return Error(Code::not_authorised, "a session begins with hello");
+  if (verb == "hello") SP_AWAIT_RETURN(hello(question));
+  if (!welcomed_) co_return Error(Code::not_authorised, "a session begins with hello");
   for (const auto& [word, step] : verbs)
-    if (word == verb) return (this->*step)(question);
-  return Error(Code::invalid, fmt::format("there is no verb {}", care::in_quotes(verb)));
+    if (word == verb) SP_AWAIT_RETURN((this->*step)(question));
+  co_return Error(Code::invalid, fmt::format("there is no verb {}", care::in_quotes(verb)));
 }
 
-void Server::reply(uint32_t number, const Result<std::string>& json) {
-  --open_;
-  link_.answer(number, json);
-  jobs_.erase(number);
-}
-
-Done Server::replies(uint32_t number) {
-  return life_.guard([this, number](const Status& status) {
-    reply(number, status.ok() ? Result<std::string>("{}") : status.error());
-  });
-}
-
-Status Server::hello(const Question& question) {
-  if (std::exchange(greeted_, true)) return Error(Code::invalid, "hello is said once");
+Server::Reply Server::hello(Question& question) {
+  if (std::exchange(greeted_, true)) co_return Error(Code::invalid, "hello is said once");
   if (question.json["protocol"].integer_or_zero() != site_protocol)
-    return Error(Code::refused,
-                 fmt::format("this site speaks protocol {}: upgrade the older one", site_protocol));
+    co_return Error(
+        Code::refused,
+        fmt::format("this site speaks protocol {}: upgrade the older one", site_protocol));
   if (question.text("to") != home_.id())
-    return Error(Code::refused,
-                 fmt::format("the cluster that answers is {}, not {}: if it was made anew, change "
-                             "'id' in its section",
-                             home_.id(), care::in_quotes(question.text("to"))));
+    co_return Error(
+        Code::refused,
+        fmt::format("the cluster that answers is {}, not {}: if it was made anew, change "
+                    "'id' in its section",
+                    home_.id(), care::in_quotes(question.text("to"))));
   caller_avoids_damaged_ = question.json["avoidsDamaged"].boolean_or_false();
   if (!question.json["lanes"].boolean_or_false()) ticket_.clear();
   if (!ticket_.empty()) lanes_.number_input();
-  const auto asked = std::make_shared<Question>(question);
-  home_.read_site(site_.name, life_.guard([this, asked](Result<api::Site> site) {
-    if (!site.ok()) return reply(asked->number, site.error());
-    if (!site->has_id(asked->text("from")))
-      return reply(asked->number,
-                   Error(Code::refused,
-                         fmt::format("site {} is known there as cluster {}, not {}: if it was made "
-                                     "anew, change 'id' in its section there",
-                                     site_.name, site->id, care::in_quotes(asked->text("from")))));
-    site_ = std::move(site).value();
-    caller_id_ = asked->text("from");
-    // Policies that cannot be read are no reason to refuse copies.
-    home_.read_policies(life_.guard([this, asked](const Result<care::Config>& config) {
-      welcome(*asked, config.ok() ? *config : care::Config());
-    }));
-  }));
-  return {};
+  SP_AWAIT(api::Site site, home_.read_site(site_.name));
+  if (!site.has_id(question.text("from")))
+    co_return Error(Code::refused,
+                    fmt::format("site {} is known there as cluster {}, not {}: if it was made "
+                                "anew, change 'id' in its section there",
+                                site_.name, site.id, care::in_quotes(question.text("from"))));
+  site_ = std::move(site);
+  caller_id_ = question.text("from");
+  // Policies that cannot be read are no reason to refuse copies.
+  SP_AWAIT_VALUE(const Result<care::Config> config, home_.read_policies());
+  co_return welcome(config.ok() ? *config : care::Config());
 }
 
-void Server::welcome(const Question& question, const care::Config& config) {
+std::string Server::welcome(const care::Config& config) {
   welcomed_ = true;
   link_.set_bandwidth(site_.bytes_per_second);
   link_.set_patience(link_patience);
-  if (!link_.is_closed()) watch_site();
+  if (!link_.is_closed()) watching_ = close_when_site_changes(home_, link_, site_);
   api::Json json;
   json.begin_object().put_number("protocol", site_protocol).put("you", site_.name);
   json.put_number("now", static_cast<uint64_t>(home_.now_s())).put_number("atOnce", site_.at_once);
@@ -119,45 +117,17 @@ void Server::welcome(const Question& question, const care::Config& config) {
     if (api::accepts(site_.accept, name)) policies.emplace(name, kept_there(policy));
   put_pairs(json.end_array(), "policies", policies);
   if (!ticket_.empty()) json.put("ticket", ticket_);
-  const std::string answer = json.end_object().take();
+  std::string answer = json.end_object().take();
   if (!ticket_.empty()) lanes_.number_output(frame_head_bytes + answer.size());
-  reply(question.number, answer);
+  return answer;
 }
 
-Status Server::terms(const Question& question) {
-  answer_terms(home_, site_, question.json,
-               life_.guard([this, number = question.number](const Result<std::string>& words) {
-                 reply(number, words);
-               }));
-  return {};
+Server::Reply Server::terms(Question& question) {
+  return answer_terms(home_, site_, std::move(question.json));
 }
 
-Status Server::obstacles(const Question& question) {
-  answer_obstacles(home_, site_, question.json,
-                   life_.guard([this, number = question.number](const Result<std::string>& json) {
-                     reply(number, json);
-                   }));
-  return {};
-}
-
-// A key that is taken away must not live on in a session.
-void Server::watch_site() {
-  timer_.arm(site_interval, [this] {
-    watch_site();
-    home_.read_site(site_.name, life_.guard([this](const Result<api::Site>& now) {
-      if (now.ok() ? care::text_of(now->section) != care::text_of(site_.section)
-                   : now.error().code() == Code::not_found)
-        link_.close(Error(Code::transient, "the section of the site has changed"));
-    }));
-  });
-}
-
-// What has arrived is written and noted, so that the next session goes on from there.
-void Server::wind_up(io::Instant deadline) {
-  if ((open_ > 0 || link_.is_writing()) && home_.host().clock.now() < deadline)
-    return timer_.arm(std::chrono::milliseconds(5), [this, deadline] { wind_up(deadline); });
-  jobs_.clear();
-  std::exchange(done_, nullptr)({});
+Server::Reply Server::obstacles(Question& question) {
+  return answer_obstacles(home_, site_, std::move(question.json));
 }
 
 Result<const map::Volume*> Server::shared(const std::string& identity) {
@@ -178,9 +148,11 @@ bool Server::is_sent_by_caller(const map::Volume& landing) const {
   return (sender.empty() ? site_.id : sender) == caller_id_;
 }
 
-Status Server::check_slot() const {
-  if (jobs_.size() < site_.at_once) return {};
-  return Error(Code::transient, fmt::format("at most {} streams at once", site_.at_once));
+Result<io::AtExit> Server::take_slot() {
+  if (streams_ >= site_.at_once)
+    return Error(Code::transient, fmt::format("at most {} streams at once", site_.at_once));
+  ++streams_;
+  return io::AtExit([this] { --streams_; });
 }
 
 }  // namespace sp::sites

@@ -5,7 +5,7 @@
 
 #include "backup/sites/server.h"
 #include "backup/stream/catalogue.h"
-#include "backup/volumecare/premises.h"
+#include "backup/volumecare/requests.h"
 #include "cluster/map/loss_rules.h"
 #include "platform/base/planted.h"
 
@@ -50,7 +50,7 @@ bool Server::is_damaged_base(const std::string& identity) {
   return base != nullptr && map::may_have_lost_data(home_.map(), *base);
 }
 
-Status Server::have(const Question& question) {
+Server::Reply Server::have(Question& question) {
   const map::Map& map = home_.map();
   std::vector<std::string> partial, damaged;
   api::Json json;
@@ -81,8 +81,7 @@ Status Server::have(const Question& question) {
   json.end_array().key("partial").begin_array();
   for (const std::string& token : partial) json.text(token);
   json.end_array().put_number("next", at == map.volumes.end() ? 0 : last);
-  reply(question.number, json.end_object().take());
-  return {};
+  return json.end_object().take();
 }
 
 Status Server::admit(const replicate::Head& head, bool is_new) {
@@ -102,44 +101,29 @@ Status Server::admit(const replicate::Head& head, bool is_new) {
   return is_new ? quota_.take_row(head) : Status();
 }
 
-Status Server::receive(const Question& question) {
+Server::Reply Server::receive(Question& question) {
   // Opened first: letting go of it tells the caller to stop.
   auto source = link_.source(question.number);
-  SP_CHECK(check_slot());
+  SP_CO_TRY(const io::AtExit slot, take_slot());
   Intake intake{.site = site_.name, .template_name = site_.template_name};
   if (caller_id_ != site_.id) intake.sender = caller_id_;
-  const auto taken = std::make_shared<Quota::Stream>();
-  intake.admit = [this, taken](const replicate::Head& head, bool is_new) {
-    taken->head = head;
+  Quota::Stream stream;
+  intake.admit = [&](const replicate::Head& head, bool is_new) {
+    stream.head = head;
     for (const auto& [identity, other] : whole_)
-      if (are_of_one_point(head.tags, other.head.tags)) taken->companions.insert(identity);
+      if (are_of_one_point(head.tags, other.head.tags)) stream.companions.insert(identity);
     return admit(head, is_new);
   };
-  intake.pay = [this, taken](const std::string& template_name, uint64_t bytes, Done done) {
-    quota_.take_bytes(taken, template_name, bytes, std::move(done));
+  intake.pay = [&](const std::string& template_name, uint64_t bytes) {
+    return quota_.take_bytes(stream, template_name, bytes);
   };
-  jobs_[question.number] = std::make_shared<Arrival>(
-      home_, std::move(source), std::move(intake),
-      [this, taken, number = question.number](const Result<Landed>& landed) {
-        if (!landed.ok() && landed.error().code() == Code::no_space)
-          return mark_refused(*taken, life_.guard([this, number, why = landed.error()](
-                                                      const Status&) { reply(number, why); }));
-        if (!landed.ok()) return reply(number, landed.error());
-        whole_[landed->head.snapshot] = *landed;
-        reply(number, fmt::format(R"({{"bytes":{}}})", landed->content_bytes));
-      });
-  return {};
-}
-
-// What has arrived of its point stays, to go on when there is room. But it gives way to others.
-void Server::mark_refused(const Quota::Stream& refused, const Done& done) {
-  std::set<std::string> identities = refused.companions;
-  identities.insert(refused.head.snapshot);
-  const auto left = std::make_shared<size_t>(identities.size());
-  for (const std::string& identity : identities)
-    quota_.note_refusal(identity, [left, done](const Status&) {
-      if (--*left == 0) done({});
-    });
+  SP_AWAIT_VALUE(const Result<Landed> landed, receive_stream(home_, std::move(source), intake));
+  if (!landed.ok()) {
+    if (landed.error().code() == Code::no_space) SP_AWAIT_DONE(quota_.note_refusal(stream));
+    co_return landed.error();
+  }
+  whole_[landed->head.snapshot] = *landed;
+  co_return fmt::format(R"({{"bytes":{}}})", landed->content_bytes);
 }
 
 // A point that is not whole is thrown away by retention. So one snapshot more, with the tags of a
@@ -173,88 +157,77 @@ Status Server::check_point(const std::vector<Naming>& all) {
   return Error(Code::refused, "these snapshots do not make one point whole");
 }
 
-Status Server::name(const Question& question) {
+Server::Reply Server::name(Question& question) {
   const auto& identities = question.json["snapshots"].elements();
   if (identities.empty() || identities.size() > point_snapshots_max)
-    return Error(Code::invalid, fmt::format("name 1 to {} snapshots", point_snapshots_max));
+    co_return Error(Code::invalid, fmt::format("name 1 to {} snapshots", point_snapshots_max));
   std::vector<Naming> all;
   for (const api::Value& identity : identities) {
     auto landed = whole_.extract(identity.text_or_empty());
     if (landed.empty())
-      return Error(Code::refused, fmt::format("{} has not arrived whole in this session",
-                                              care::in_quotes(identity.text_or_empty())));
+      co_return Error(Code::refused, fmt::format("{} has not arrived whole in this session",
+                                                 care::in_quotes(identity.text_or_empty())));
     const replicate::Head& head = landed.mapped().head;
     if (caller_avoids_damaged_ && is_damaged_base(head.base))
-      return Error(Code::stale, fmt::format("the base of '{}' has lost data here", head.name));
+      co_return Error(Code::stale, fmt::format("the base of '{}' has lost data here", head.name));
     all.push_back({.landed = std::move(landed.mapped())});
   }
-  SP_CHECK(check_point(all));
+  SP_CO_CHECK(check_point(all));
   // check_point() sees only what has its name.
   const std::string entity =
       care::entity_from_tag(value_in(all.front().landed.head.tags, care::tag::entity));
   if (!entity.empty() && !naming_.insert(entity).second)
-    return Error(Code::transient, "another point of this entity is getting its names");
-  give_names(home_, site_.name, std::move(all),
-             life_.guard([this, entity, done = replies(question.number)](const Status& status) {
-               naming_.erase(entity);
-               done(status);
-             }));
-  return {};
+    co_return Error(Code::transient, "another point of this entity is getting its names");
+  const io::AtExit named([&] { naming_.erase(entity); });
+  SP_AWAIT_CHECK(give_names(home_, site_.name, std::move(all)));
+  co_return "{}";
 }
 
-Status Server::abandon(const Question& question) {
+Server::Reply Server::abandon(Question& question) {
   const std::string identity = question.text("snapshot");
   const map::Volume* const landing =
       is_callers(identity) ? home_.landing(identity, site_.name) : nullptr;
   whole_.erase(identity);
-  if (landing == nullptr)
-    reply(question.number, std::string("{}"));
-  else
-    home_.remove_volume(landing->id, replies(question.number));
-  return {};
+  if (landing != nullptr) SP_AWAIT_CHECK(home_.remove_volume(landing->id));
+  co_return "{}";
 }
 
 // By itself it deletes nothing: only a policy of this cluster with remote.after-delete does.
-Status Server::ended(const Question& question) {
-  SP_TRY(const map::Volume* const row, shared(question.text("snapshot")));
+Server::Reply Server::ended(Question& question) {
+  SP_CO_TRY(const map::Volume* const row, shared(question.text("snapshot")));
   if (api::tag_of(*row, api::site_tag::from) != site_.name || !is_of_point(row->tags) ||
       row->tags.contains(api::site_tag::fetched))
-    return Error(Code::refused, fmt::format("'{}' is no point that the site has sent", row->name));
+    co_return Error(Code::refused,
+                    fmt::format("'{}' is no point that the site has sent", row->name));
   std::string since(api::tag_of(*row, care::tag::gone));
   if (since.empty()) since = std::to_string(home_.now_s());
-  const bool gone = question.json["gone"].boolean_or_false();
-  home_.tag_snapshot(row->id, {{care::tag::ended, "1"}, {care::tag::gone, gone ? since : ""}},
-                     replies(question.number));
-  return {};
+  if (!question.json["gone"].boolean_or_false()) since.clear();
+  SP_AWAIT_CHECK(home_.tag_snapshot(row->id, {{care::tag::ended, "1"}, {care::tag::gone, since}}));
+  co_return "{}";
 }
 
 // The delay counts from the wish: from the arrival it would be over for all old copies.
-Status Server::expire(const Question& question) {
-  SP_TRY(const map::Volume* const row, shared(question.text("snapshot")));
+Server::Reply Server::expire(Question& question) {
+  SP_CO_TRY(const map::Volume* const row, shared(question.text("snapshot")));
   const auto refuse = [row](std::string_view why) {
     return Error(Code::refused, fmt::format("'{}' stays: {}", row->name, why));
   };
   if (api::tag_of(*row, api::site_tag::from) != site_.name ||
       row->tags.contains(api::site_tag::fetched))
-    return refuse("the site has not sent it");
+    co_return refuse("the site has not sent it");
   if (is_of_point(row->tags) && !SP_PLANTED_BUG(sites_lets_points_expire))
-    return refuse("recovery points go by the policy of the site that has them");
-  if (row->tags.contains(care::tag::hold)) return refuse("somebody holds it");
+    co_return refuse("recovery points go by the policy of the site that has them");
+  if (row->tags.contains(care::tag::hold)) co_return refuse("somebody holds it");
   if (site_.min_delete_delay_s == 0)
-    return refuse(fmt::format("site {} has no 'min-delete-delay'", site_.name));
+    co_return refuse(fmt::format("site {} has no 'min-delete-delay'", site_.name));
   const int64_t delay_s = SP_PLANTED_BUG(sites_expires_at_once) ? 2 : site_.min_delete_delay_s;
   int64_t at_s = std::clamp(question.json["at"].integer_or_zero(), home_.now_s() + delay_s,
                             std::max(date_max_s, home_.now_s() + delay_s));
   // A date that is there is never brought forward.
   const care::Row seen = row_of(home_.map(), *row);
   at_s = std::max(at_s, seen.delete_at_s);
-  api::Json json;
-  api::put_seen(json.begin_object().key("seen"), seen, true).key("targetDeleteDate").number(at_s);
-  home_.post("SpSnapshotRedate", json.end_object().take(),
-             life_.guard([this, number = question.number, at_s](const Status& set) {
-               reply(number, set.ok() ? Result(fmt::format(R"({{"at":{}}})", at_s)) : set.error());
-             }));
-  return {};
+  SP_AWAIT_CHECK(home_.change(api::SpSnapshotRedate{keeper::as_seen(seen, true), at_s}));
+  co_return fmt::format(R"({{"at":{}}})", at_s);
 }
 
 }  // namespace sp::sites

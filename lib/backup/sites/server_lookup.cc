@@ -63,7 +63,7 @@ size_t put_row(api::Json& json, const map::Map& map, const map::Volume& volume,
 
 }  // namespace
 
-Status Server::list(const Question& question) {
+Server::Reply Server::list(Question& question) {
   auto at = static_cast<size_t>(question.json["after"].integer_or_zero());
   if (at == 0) listed_ = chosen_rows(home_, site_.name, question.json);
   api::Json json;
@@ -72,11 +72,10 @@ Status Server::list(const Question& question) {
     if (const map::Volume* const row = home_.row(listed_[at]))
       bytes += put_row(json, home_.map(), *row, site_.name);
   json.end_array().put_number("next", at < listed_.size() ? at : 0);
-  reply(question.number, json.end_object().take());
-  return {};
+  return json.end_object().take();
 }
 
-Status Server::kin(const Question& question) {
+Server::Reply Server::kin(Question& question) {
   SP_TRY(const map::Volume* const wanted, shared(question.text("snapshot")));
   std::vector<std::pair<uint32_t, const map::Volume*>> near;  // by how far apart they were made
   for (const auto& [id, row] : home_.map().volumes)
@@ -89,34 +88,27 @@ Status Server::kin(const Question& question) {
   api::Json json;
   json.begin_object().key("snapshots").begin_array();
   for (const auto& [distance, row] : near) json.text(api::identity_of(home_.map(), *row));
-  reply(question.number, json.end_array().end_object().take());
-  return {};
+  return json.end_array().end_object().take();
 }
 
-Status Server::give(const Question& question) {
+Server::Reply Server::give(Question& question) {
   auto sink = link_.sink(question.number);  // letting go of it ends the caller's stream
-  SP_CHECK(check_slot());
-  SP_TRY(const map::Volume* const row, shared(question.text("snapshot")));
+  SP_CO_TRY(const io::AtExit slot, take_slot());
+  SP_CO_TRY(const map::Volume* const row, shared(question.text("snapshot")));
   Parcel parcel{row->id, 0, static_cast<uint64_t>(question.json["start"].integer_or_zero())};
   if (!question.text("base").empty()) {
-    SP_TRY(const map::Volume* const base, shared(question.text("base")));
+    SP_CO_TRY(const map::Volume* const base, shared(question.text("base")));
     parcel.base = base->id;
   }
-  jobs_[question.number] =
-      std::make_shared<Departure>(home_, parcel, std::move(sink), replies(question.number));
-  return {};
+  SP_AWAIT_CHECK(send_stream(home_, parcel, std::move(sink)));
+  co_return "{}";
 }
 
-Status Server::digest(const Question& question) {
-  SP_CHECK(check_slot());
-  SP_TRY(const map::Volume* const row, shared(question.text("snapshot")));
-  const uint32_t number = question.number;
-  jobs_[number] = std::make_shared<Digesting>(
-      home_, row->id, [this] { link_.busy(); },
-      [this, number](const Result<std::string>& sum) {
-        reply(number, sum.ok() ? Result(fmt::format(R"({{"digest":"{}"}})", *sum)) : sum.error());
-      });
-  return {};
+Server::Reply Server::digest(Question& question) {
+  SP_CO_TRY(const io::AtExit slot, take_slot());
+  SP_CO_TRY(const map::Volume* const row, shared(question.text("snapshot")));
+  SP_AWAIT(const std::string sum, digest_of(home_, row->id, [this] { link_.busy(); }));
+  co_return fmt::format(R"({{"digest":"{}"}})", sum);
 }
 
 }  // namespace sp::sites

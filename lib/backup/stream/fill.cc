@@ -110,4 +110,12 @@ uint64_t Fill::complete_to(uint64_t given) const {
   return work_->open.empty() ? given : std::min(given, work_->open.begin()->first);
 }
 
+Task<Status> Fill::ready() {
+  return Task<Status>::from_callback([this](auto resolve) { when_ready(resolve); });
+}
+
+Task<Status> Fill::done() {
+  return Task<Status>::from_callback([this](auto resolve) { when_done(resolve); });
+}
+
 }  // namespace sp::replicate

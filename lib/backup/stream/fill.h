@@ -7,6 +7,7 @@
 
 #include "access/client/block_device.h"
 #include "platform/base/buffer.h"
+#include "platform/base/task.h"
 
 namespace sp::replicate {
 
@@ -23,6 +24,8 @@ class Fill {
   void when_ready(Callback<void(Status)> ready);
   // The same when all is durable, or what has not failed.
   void when_done(Callback<void(Status)> done);
+  Task<Status> ready();
+  Task<Status> done();
   // Everything that was given and lies before this is durable, up to `given`.
   uint64_t complete_to(uint64_t given) const;
 

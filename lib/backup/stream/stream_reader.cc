@@ -71,4 +71,8 @@ void Verifying::step() {
   });
 }
 
+Task<Result<StreamReader::Record>> StreamReader::next() {
+  return Task<Result<Record>>::from_callback([this](auto resolve) { next(resolve); });
+}
+
 }  // namespace sp::replicate

@@ -1,5 +1,6 @@
 // StreamReader: the records of a snapshot stream, one after the other, out of a ByteSource. Ask
-// again after each answer. Thread rule: one reactor; callbacks run in a later turn.
+// again after each answer. Thread rule: one reactor; callbacks run in a later turn, and may
+// destroy the reader.
 #pragma once
 #include <memory>
 #include <optional>
@@ -7,6 +8,7 @@
 #include "backup/stream/byte_stream.h"
 #include "backup/stream/stream_format.h"
 #include "platform/base/buffer.h"
+#include "platform/base/task.h"
 
 namespace sp::replicate {
 
@@ -23,6 +25,7 @@ class StreamReader {
   // The first is the head, the last the end: then nothing follows in the source either.
   // Code::closed: the source ended before the stream did; Code::damaged, Code::invalid as Decoder.
   void next(Next next);
+  Task<Result<Record>> next();
   const Head& head() const { return decoder_.head(); }
   const Decoder& decoder() const { return decoder_; }
   uint64_t bytes() const { return bytes_; }  // read so far

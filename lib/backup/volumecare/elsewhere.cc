@@ -1,6 +1,6 @@
 #include "backup/volumecare/elsewhere.h"
 
-#include "api/client.h"
+#include "backup/volumecare/requests.h"
 
 namespace sp::keeper {
 
@@ -11,25 +11,26 @@ std::vector<std::string> names_of_volume(const care::Row& snapshot) {
   return names;
 }
 
-Call find_in_system(const std::string& name) {
-  return get("MultiCluster/Volume/" + api::path_part(name));
-}
-
 bool is_volume_of(const care::Row& volume, const care::Row& snapshot) {
   const care::VolumeMark mark = care::mark_of_snapshot(snapshot);
   return care::key_of(volume) == mark.key && care::is_same(care::mark_of_volume(volume), mark);
 }
 
-Result<std::optional<care::Row>> volume_found(const Result<api::Value>& answer,
-                                              const care::Row& snapshot) {
-  if (!answer.ok()) {
-    const Code code = answer.error().code();
-    if (code != Code::not_found && code != Code::invalid) return answer.error();
-  } else if (!answer->elements().empty()) {
-    care::Row volume = care::row_of(answer->elements().front());
-    if (is_volume_of(volume, snapshot)) return std::optional(std::move(volume));
+Task<Result<std::optional<FoundVolume>>> find_in_system(api::AsyncClient& client, std::string name,
+                                                        care::Row snapshot) {
+  using Request = api::VolumeListOne;
+  api::EncodedCall call = api::encode_call(Request{std::move(name)});
+  call.path.insert(0, "MultiCluster/");
+  SP_AWAIT_VALUE(Result<api::Value> data, client.send(std::move(call)));
+  const auto rows = api::decode_answer<Request::Answer>(Request::call, std::move(data));
+  if (!rows.ok()) {
+    const Code code = rows.error().code();
+    if (code != Code::not_found && code != Code::invalid) co_return rows.error();
+  } else if (!rows->empty()) {
+    const FoundVolume found{row_of(rows->front().volume), rows->front().cluster_id};
+    if (is_volume_of(found.row, snapshot)) co_return found;
   }
-  return std::optional<care::Row>();
+  co_return std::nullopt;
 }
 
 }  // namespace sp::keeper

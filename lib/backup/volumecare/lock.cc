@@ -4,7 +4,9 @@
 
 #include <utility>
 
+#include "backup/volumecare/requests.h"
 #include "backup/volumecare/sections.h"
+#include "platform/io/waits.h"
 
 namespace sp::keeper {
 
@@ -18,69 +20,61 @@ Error lock_lost() {
 
 }  // namespace
 
-void Lock::take(io::Duration patience, Done done) {
-  done_ = std::move(done);
-  deadline_ = line_.now() + patience;
-  read();
+Task<Status> Lock::take(io::Duration patience) { return claim(process_.now() + patience, {}); }
+
+Task<Status> Lock::renew() {
+  if (!held_) return lock_lost();
+  if (process_.now() - since_ < lock_renewal) return Status();
+  return claim(process_.now() + lock_silence, version_);
 }
 
-void Lock::renew(Done done) {
-  done_ = std::move(done);
-  if (!held_) return line_.pause({}, [this] { end(lock_lost()); });
-  if (line_.now() - since_ < lock_renewal) return line_.pause({}, [this] { end({}); });
-  deadline_ = line_.now() + lock_silence;
-  write(*version_);
-}
-
-void Lock::give_back(care::Tags pairs, std::function<void()> then) {
-  if (!std::exchange(held_, false)) return line_.pause({}, std::move(then));
+Task<> Lock::give_back(Pairs pairs) {
+  if (!std::exchange(held_, false)) return Nothing();
   pairs[lock_key] = "";
-  line_.ask(set_pairs(bucket_, pairs, version_),
-            [then = std::move(then)](const Result<api::Value>&) { then(); });
+  return io::best_effort(client_.call(api::BucketSet{bucket_, std::move(pairs), version_}));
 }
 
-void Lock::read() {
-  line_.ask(get("KV/List/" + bucket_), [this](Result<api::Value> bucket) {
-    if (bucket.ok()) return consider(*bucket);
-    if (bucket.error().code() != Code::not_found) return end(std::move(bucket).error());
-    line_.ask(post("KV/Create/" + bucket_), [this](Result<api::Value> made) {
-      if (made.ok() || made.error().code() == Code::exists) return read();
-      end(std::move(made).error());
-    });
-  });
+// Yields a version of the bucket at which this process may write its name.
+Task<Result<uint64_t>> Lock::await_turn(io::Instant deadline) {
+  while (true) {
+    SP_AWAIT(api::Bucket bucket, read_bucket(client_, bucket_));
+    if (bucket.name.empty()) {
+      SP_AWAIT_VALUE(const auto made, client_.call(api::BucketCreate{bucket_}));
+      if (!made.ok() && made.error().code() != Code::exists) co_return made.error();
+      continue;
+    }
+    const std::string& holder = bucket.pairs[lock_key];
+    const io::Instant now = process_.now();
+    if (holder == process_.self()) co_return bucket.version;  // an answer was lost
+    if (std::exchange(held_, false)) co_return lock_lost();
+    if (bucket.version != version_) version_ = bucket.version, since_ = now;
+    if (holder.empty() || process_.has_ended(holder) || now - since_ >= lock_silence)
+      co_return bucket.version;
+    if (now >= deadline)
+      co_return Error(
+          Code::transient,
+          fmt::format("another run is at work, {}: try again, or give a longer --timeout",
+                      care::in_quotes(holder)));
+    SP_AWAIT_DONE(process_.pause(lock_look_interval));
+  }
 }
 
-void Lock::consider(const api::Value& bucket) {
-  const std::string holder = bucket["pairs"][lock_key].text_or_empty();
-  const auto version = static_cast<uint64_t>(bucket["version"].integer_or_zero());
-  const io::Instant now = line_.now();
-  if (holder == line_.self()) return write(version);  // an answer was lost
-  if (std::exchange(held_, false)) return end(lock_lost());
-  if (version != version_) version_ = version, since_ = now;
-  if (holder.empty() || line_.has_ended(holder) || now - since_ >= lock_silence)
-    return write(version);
-  if (now >= deadline_)
-    return end(
-        Error(Code::transient,
-              fmt::format("another run is at work, {}: try again, or give a longer --timeout",
-                          care::in_quotes(holder))));
-  line_.pause(lock_look_interval, [this] { read(); });
+Task<Status> Lock::claim(io::Instant deadline, std::optional<uint64_t> version) {
+  const Pairs own_name{{lock_key, process_.self()}};
+  for (;; version.reset()) {
+    if (!version) {
+      SP_AWAIT(version, await_turn(deadline));
+    }
+    const io::Instant asked = process_.now();
+    SP_AWAIT_VALUE(const auto set, client_.call(api::BucketSet{bucket_, own_name, version}));
+    if (set.ok()) {
+      held_ = true, version_ = *version + 1, since_ = asked;
+      co_return {};
+    }
+    const Code code = set.error().code();
+    const bool is_open = code == Code::timed_out && process_.now() < deadline;
+    if (code != Code::stale && !is_open) co_return set.error();
+  }
 }
-
-void Lock::write(uint64_t version) {
-  line_.ask(set_pairs(bucket_, {{lock_key, line_.self()}}, version),
-            [this, version, asked = line_.now()](Result<api::Value> set) {
-              if (set.ok()) {
-                held_ = true, version_ = version + 1, since_ = asked;
-                return end({});
-              }
-              const Code code = set.error().code();
-              const bool open = code == Code::timed_out && line_.now() < deadline_;
-              if (code == Code::stale || open) return read();
-              end(std::move(set).error());
-            });
-}
-
-void Lock::end(Status status) { std::exchange(done_, {})(std::move(status)); }
 
 }  // namespace sp::keeper

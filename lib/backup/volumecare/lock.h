@@ -6,14 +6,14 @@
 // or when the version has stood still for `lock_silence` by its own steady clock. Two that work at
 // once after all decide the same, and the names of snapshots forbid a point twice.
 //
-// The Line and the Lock outlive the callbacks. One call at a time.
+// The client, the Process and the Lock outlive the tasks. One call at a time.
 #pragma once
 #include <chrono>
-#include <functional>
 #include <optional>
 #include <string>
 
-#include "backup/volumecare/line.h"
+#include "api/async_client.h"
+#include "backup/volumecare/process.h"
 
 namespace sp::keeper {
 
@@ -22,29 +22,26 @@ constexpr auto lock_renewal = std::chrono::seconds(5), lock_silence = std::chron
 
 class Lock {
  public:
-  using Done = std::function<void(Status)>;
-  explicit Lock(Line& line, std::string bucket = lock_bucket)
-      : line_(line), bucket_(std::move(bucket)) {}
+  Lock(api::AsyncClient& client, Process& process, std::string bucket = lock_bucket)
+      : client_(client), process_(process), bucket_(std::move(bucket)) {}
 
   // Code::transient: another one has held it for all of `patience`.
-  void take(io::Duration patience, Done done);
+  Task<Status> take(io::Duration patience);
   // To be called before each change; asks only when it is time. Code::transient: it was lost.
-  void renew(Done done);
+  Task<Status> renew();
   // Writes `pairs` beside it. A lock that cannot be given back ends by silence.
-  void give_back(care::Tags pairs, std::function<void()> then);
+  Task<> give_back(std::map<std::string, std::string> pairs = {});
 
  private:
-  void read();
-  void consider(const api::Value& bucket);
-  void write(uint64_t version);
-  void end(Status status);
+  Task<Result<uint64_t>> await_turn(io::Instant deadline);
+  Task<Status> claim(io::Instant deadline, std::optional<uint64_t> version);
 
-  Line& line_;
+  api::AsyncClient& client_;
+  Process& process_;
   std::string bucket_;
-  Done done_;
   bool held_ = false;
   std::optional<uint64_t> version_;  // ours, or the last one seen of another holder
-  io::Instant since_, deadline_;     // of that version; of waiting
+  io::Instant since_;                // of that version
 };
 
 }  // namespace sp::keeper

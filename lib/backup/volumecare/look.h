@@ -1,12 +1,12 @@
-// Look: all that VolumeCare decides by, read from a cluster. The Line outlives the callback.
+// Look: all that VolumeCare decides by, read from a cluster. The client outlives the task.
 #pragma once
-#include <functional>
 #include <optional>
 #include <string>
 
-#include "backup/volumecare/line.h"
+#include "api/async_client.h"
 #include "backup/volumecare/plan.h"
 #include "backup/volumecare/site_config.h"
+#include "platform/io/clock.h"
 
 namespace sp::keeper {
 
@@ -16,10 +16,11 @@ struct View {
   bool configured = false;  // else the estate has the defaults, which take nothing
   std::string location;     // of this cluster: what its global ids begin with
   api::Sites sites;
-  BucketVersions versions;  // of the policies and the sites
+  std::map<std::string, uint64_t> versions;  // of the policies and the sites
 };
 
 // `config`: instead of the stored one. Code::invalid: the stored policies have faults.
-void look(Line& line, std::optional<care::Config> config, std::function<void(Result<View>)> done);
+Task<Result<View>> look(api::AsyncClient& client, io::Clock& clock,
+                        std::optional<care::Config> config);
 
 }  // namespace sp::keeper

@@ -77,7 +77,8 @@ struct Row {
 const std::vector<std::string>& row_members();
 std::string limits_text(std::string_view iops, std::string_view bytes, std::string_view type,
                         std::string_view guaranteed);
-// `Value` is api::Value, which this module does not know.
+// Reads an api::Value that has only some of them, such as a row of another site. Whatever deletes
+// uses the strict keeper::row_of() instead.
 template <class Value>
 Row row_of(const Value& value) {
   Row row;

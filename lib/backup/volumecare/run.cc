@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "backup/volumecare/requests.h"
+
 namespace sp::keeper {
 
 namespace {
@@ -26,140 +28,134 @@ std::vector<care::Row> marked_rows(const care::Point& point, const care::Pruning
   return rows;
 }
 
-}  // namespace
+struct Run {
+  Task<Status> take_and_prune();
+  Task<Status> refresh_view();
+  Task<Result<Status>> change(api::EncodedCall call);
+  Task<Status> take_points(std::vector<const care::Entity*> due);
+  Task<Status> prune();
+  void note(const std::string& entity, std::string text) {
+    report.problems.push_back({care::shown_entity(view.estate, entity), std::move(text)});
+  }
 
-void Run::start(std::function<void(Report)> done) {
-  done_ = std::move(done);
-  lock_.take(options_.patience, [this](Status status) {
-    if (!status.ok()) return finish(std::move(status).error());
-    look_then(&Run::begin_taking);
-  });
-}
+  api::AsyncClient& client;
+  Process& process;
+  RunOptions options;
+  Lock lock{client, process};
+  Report report{};
+  View view{};
+};
 
-void Run::look_then(void (Run::*next)()) {
-  view_ = {};
-  look(line_, std::nullopt, [this, next](Result<View> view) {
-    if (!view.ok()) return finish(std::move(view).error());
-    view_ = std::move(view).value();
-    report_.rows = view_.estate.rows;
-    if (!view_.configured) return finish();
-    (this->*next)();
-  });
-}
-
-void Run::change(Call call, std::function<void(Status)> then) {
-  lock_.renew([this, call = std::move(call), then = std::move(then)](Status held) {
-    if (!held.ok()) return finish(std::move(held).error());
-    line_.ask(call, [this, then](Result<api::Value> answer) {
-      if (answer.ok()) return then({});
-      if (ends_a_run(answer.error())) return finish(std::move(answer).error());
-      then(std::move(answer).error());
-    });
-  });
-}
-
-void Run::note(const std::string& entity, std::string text) {
-  report_.problems.push_back({care::shown_entity(view_.estate, entity), std::move(text)});
-}
-
-void Run::begin_taking() {
-  for (care::Problem& problem : care::problems_of(view_.estate))
+Task<Status> Run::take_and_prune() {
+  SP_AWAIT_CHECK(lock.take(options.patience));
+  SP_AWAIT_CHECK(refresh_view());
+  if (!view.configured) co_return {};
+  for (care::Problem& problem : care::problems_of(view.estate))
     note(problem.entity, std::move(problem.text));
-  const auto due = care::due_entities(view_.estate, view_.now.host_s);
-  if (due.empty()) return begin_pruning();
-  due_.assign(due.begin(), due.end());
-  next_take_ = line_.now();
-  take_next();
-}
-
-void Run::take_next() {
-  if (stuck_ == stuck_takes_max) {
-    for (const care::Entity* const entity : due_)
-      note(entity->name, "no point was taken, as too many others could not be: see 'sp-status'");
-    due_.clear();
+  const auto due = care::due_entities(view.estate, view.now.host_s);
+  if (!due.empty()) {
+    SP_AWAIT_CHECK(take_points(due));
+    SP_AWAIT_CHECK(refresh_view());
+    if (!view.configured) co_return {};
   }
-  if (due_.empty()) return look_then(&Run::begin_pruning);
-  if (line_.now() < next_take_)
-    return line_.pause(next_take_ - line_.now(), [this] { take_next(); });
-  next_take_ = line_.now() + io::Duration(std::chrono::seconds(1)) / view_.estate.config.pace;
-  const care::Entity& entity = *due_.front();
-  due_.pop_front();
-  const care::Take take = care::scheduled_take(view_.estate, entity, line_.wall_ms() / 1000);
-  change(take_point(take), [this, &entity, slot = take.slot](const Status& status) {
-    taken(entity, slot, status);
-    take_next();
-  });
+  SP_AWAIT_RETURN(prune());
 }
 
-void Run::taken(const care::Entity& entity, const std::string& slot, const Status& status) {
-  if (status.ok())
-    return report_.taken.push_back({care::shown_entity(view_.estate, entity.name), "", slot});
-  const Code code = status.error().code();
-  // Another run was faster, or a volume was deleted meanwhile: the next run sees what is so.
-  if (code == Code::exists || code == Code::not_found) return;
-  note(entity.name, "its point: " + status.error().message());
-  if (code != Code::transient && code != Code::timed_out) return;
-  // Those that are stuck are the longest overdue, run after run: the others must get their turn.
-  if (stuck_++ == 0) std::reverse(due_.begin(), due_.end());
+Task<Status> Run::refresh_view() {
+  view = {};
+  SP_AWAIT(view, look(client, process, std::nullopt));
+  report.rows = view.estate.rows;
+  co_return {};
 }
 
-void Run::begin_pruning() {
-  pruning_ = care::plan_pruning(view_.estate, view_.now);
-  if (pruning_.braked && !options_.past_brake) {
-    report_.braked = pruning_.deletions.size();
-    pruning_.deletions.clear();
+// Yields the outcome of this change, or an error that ends the run.
+Task<Result<Status>> Run::change(api::EncodedCall call) {
+  SP_AWAIT_CHECK(lock.renew());
+  SP_AWAIT_VALUE(const Result<api::Value> answer, client.send(std::move(call)));
+  if (!answer.ok() && ends_a_run(answer.error())) co_return answer.error();
+  co_return answer.ok() ? Status() : Status(answer.error());
+}
+
+Task<Status> Run::take_points(std::vector<const care::Entity*> due) {
+  size_t stuck = 0;
+  io::Instant next_take = process.now();
+  for (auto at = due.begin(); at != due.end(); ++at) {
+    const care::Entity& entity = **at;
+    if (stuck == stuck_takes_max) {
+      note(entity.name, "no point was taken, as too many others could not be: see 'sp-status'");
+      continue;
+    }
+    if (process.now() < next_take) SP_AWAIT_DONE(process.pause(next_take - process.now()));
+    next_take = process.now() + io::Duration(std::chrono::seconds(1)) / view.estate.config.pace;
+    const care::Take take = care::scheduled_take(view.estate, entity, process.wall_ms() / 1000);
+    SP_AWAIT(const Status taken, change(api::encode_call(take_point(take))));
+    if (taken.ok()) {
+      report.taken.push_back({care::shown_entity(view.estate, entity.name), "", take.slot});
+      continue;
+    }
+    const Code code = taken.error().code();
+    // Another run was faster, or a volume was deleted meanwhile: the next run sees what is so.
+    if (code == Code::exists || code == Code::not_found) continue;
+    note(entity.name, "its point: " + taken.error().message());
+    if (code != Code::transient && code != Code::timed_out) continue;
+    // Those that are stuck are the longest overdue, run after run: the others must get their turn.
+    if (stuck++ == 0) std::reverse(at + 1, due.end());
   }
-  mark_next(0);
-}
-
-void Run::mark_next(size_t index) {
-  if (index == pruning_.marks.size()) return delete_next(0);
-  const care::Pruning::Mark& mark = pruning_.marks[index];
-  change(tag_snapshot(*mark.snapshot, {{mark.key, mark.value}}),
-         [this, &mark, index](const Status& status) {
-           if (!status.ok() && status.error().code() != Code::not_found && mark.series != nullptr) {
-             unsettled_.insert(mark.series->front().serial);
-             const care::Point& last = mark.series->front();
-             note(last.entity, fmt::format("point {} is not deleted, because an older one cannot "
-                                           "be tagged: {}",
-                                           last.slot, status.error().message()));
-           }
-           mark_next(index + 1);
-         });
+  co_return {};
 }
 
 // What has changed meanwhile, or is gone, is left to the next run.
-void Run::delete_next(size_t index) {
-  const auto must_wait = [this](const care::Pruning::Deletion& deletion) {
-    return deletion.is_last && unsettled_.contains(deletion.series->front().serial);
-  };
-  while (index < pruning_.deletions.size() && must_wait(pruning_.deletions[index])) ++index;
-  if (index == pruning_.deletions.size()) return finish();
-  const care::Point& point = *pruning_.deletions[index].point;
-  change(
-      purge_snapshots(marked_rows(point, pruning_), view_.versions,
-                      pruning_.deletions[index].for_good),
-      [this, &point, index](const Status& status) {
-        if (status.ok())
-          report_.deleted.push_back(
-              {care::shown_entity(view_.estate, point.entity), point.site, point.slot});
-        else if (status.error().code() != Code::stale && status.error().code() != Code::not_found)
-          note(point.entity, fmt::format("delete {}: {}", point.slot, status.error().message()));
-        if (!status.ok() && status.error().code() != Code::not_found)
-          unsettled_.insert(pruning_.deletions[index].series->front().serial);
-        delete_next(index + 1);
-      });
+Task<Status> Run::prune() {
+  care::Pruning pruning = care::plan_pruning(view.estate, view.now);
+  if (pruning.braked && !options.past_brake) {
+    report.braked = pruning.deletions.size();
+    pruning.deletions.clear();
+  }
+  // Series of which a mark or a deletion has failed, by the serials of their newest points.
+  std::set<uint64_t> unsettled;
+  for (const care::Pruning::Mark& mark : pruning.marks) {
+    const auto update = tag_snapshot(mark.snapshot->global_id, {{mark.key, mark.value}});
+    SP_AWAIT(const Status marked, change(api::encode_call(update)));
+    if (marked.ok() || marked.error().code() == Code::not_found || mark.series == nullptr) continue;
+    const care::Point& last = mark.series->front();
+    unsettled.insert(last.serial);
+    note(last.entity,
+         fmt::format("point {} is not deleted, because an older one cannot be tagged: {}",
+                     last.slot, marked.error().message()));
+  }
+  for (const care::Pruning::Deletion& deletion : pruning.deletions) {
+    if (deletion.is_last && unsettled.contains(deletion.series->front().serial)) continue;
+    const care::Point& point = *deletion.point;
+    api::SpPurge purge = purge_snapshots(marked_rows(point, pruning));
+    purge.now = deletion.for_good;
+    purge.buckets = view.versions;
+    SP_AWAIT(const Status deleted, change(api::encode_call(std::move(purge))));
+    if (deleted.ok()) {
+      report.deleted.push_back(
+          {care::shown_entity(view.estate, point.entity), point.site, point.slot});
+    } else if (deleted.error().code() != Code::not_found) {
+      unsettled.insert(deletion.series->front().serial);
+      if (deleted.error().code() != Code::stale)
+        note(point.entity, fmt::format("delete {}: {}", point.slot, deleted.error().message()));
+    }
+  }
+  co_return {};
 }
 
-void Run::finish(std::optional<Error> error) {
-  report_.ended_by = std::move(error);
+}  // namespace
+
+Task<Report> run_policies(api::AsyncClient& client, Process& process, RunOptions options) {
+  Run run{client, process, options};
+  SP_AWAIT_VALUE(const Status outcome, run.take_and_prune());
+  Report& report = run.report;
+  if (!outcome.ok()) report.ended_by = outcome.error();
   api::Json json;
-  json.begin_object().key("time").number(line_.wall_ms() / 1000);
-  json.put_number("taken", report_.taken.size()).put_number("deleted", report_.deleted.size());
-  json.put_number("problems", report_.problems.size()).put_number("braked", report_.braked);
-  json.put("error", report_.ended_by ? report_.ended_by->message().substr(0, 500) : "");
-  lock_.give_back({{last_run_key, json.end_object().take()}},
-                  [this] { std::exchange(done_, {})(std::move(report_)); });
+  json.begin_object().key("time").number(process.wall_ms() / 1000);
+  json.put_number("taken", report.taken.size()).put_number("deleted", report.deleted.size());
+  json.put_number("problems", report.problems.size()).put_number("braked", report.braked);
+  json.put("error", report.ended_by ? report.ended_by->message().substr(0, 500) : "");
+  SP_AWAIT_DONE(run.lock.give_back({{last_run_key, json.end_object().take()}}));
+  co_return std::move(report);
 }
 
 }  // namespace sp::keeper

@@ -4,12 +4,9 @@
 //
 // A point stays whose snapshots, or the policies or sites, have changed since the run looked.
 // What a newer point displaces is deleted for good. Everything else goes by the trash.
-// The Line and the Run outlive `done`.
+// The client and the Process outlive the task.
 #pragma once
-#include <deque>
-#include <functional>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -39,35 +36,6 @@ struct Report {
   std::optional<Error> ended_by;        // before it was through
 };
 
-class Run {
- public:
-  Run(Line& line, RunOptions options) : line_(line), options_(options), lock_(line) {}
-  void start(std::function<void(Report)> done);
-
- private:
-  void look_then(void (Run::*next)());
-  void change(Call call, std::function<void(Status)> then);
-  void note(const std::string& entity, std::string text);
-  void begin_taking();
-  void take_next();
-  void taken(const care::Entity& entity, const std::string& slot, const Status& status);
-  void begin_pruning();
-  void mark_next(size_t index);
-  void delete_next(size_t index);
-  void finish(std::optional<Error> error = std::nullopt);
-
-  Line& line_;
-  RunOptions options_;
-  Lock lock_;
-  std::function<void(Report)> done_;
-  Report report_;
-  View view_;
-  std::deque<const care::Entity*> due_;
-  size_t stuck_ = 0;
-  io::Instant next_take_;
-  care::Pruning pruning_;
-  // Series of which a mark or a deletion has failed, by the serials of their newest points.
-  std::set<uint64_t> unsettled_;
-};
+Task<Report> run_policies(api::AsyncClient& client, Process& process, RunOptions options);
 
 }  // namespace sp::keeper

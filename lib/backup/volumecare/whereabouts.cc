@@ -29,38 +29,24 @@ bool depends_on_answer(const care::Estate& estate, const care::Series& series,
           std::ranges::count(care::judge(estate, series, now), care::Why::none) > 0);
 }
 
-}  // namespace
+// A volume that this cluster does not have, in one series.
+struct Absent {
+  std::vector<const care::Row*> snapshots;  // the newest first
+  std::vector<std::string> names;           // still to ask for, the last first
+  std::string last_place, found_place;      // values of the tag; empty: none
+  bool is_sought = false, is_unknown = false;
+};
 
-std::set<std::string> members_in(const api::Value& status) {
-  std::set<std::string> members;
-  for (const api::Value& member : status["system"]["members"].elements()) {
-    const std::string state = member["state"].text_or_empty();
-    if (state != "joining" && state != "leaving" && state != "forgotten")
-      members.insert(member["clusterId"].text_or_empty());
-    else if (member["own"].boolean_or_false())
-      return {};
-  }
-  return members;
-}
-
-Whereabouts::Whereabouts(care::Estate& estate, const care::Now& now,
-                         const std::set<std::string>& members)
-    : estate_(estate) {
-  for (const auto& [id, series] : estate.points)
-    if (id.site.empty()) add(series, now, members);
-  skip_answered();
-}
-
-void Whereabouts::add(const care::Series& series, const care::Now& now,
-                      const std::set<std::string>& members) {
+void add_absent(care::Estate& estate, const care::Series& series, const care::Now& now,
+                const std::set<std::string>& members, std::vector<Absent>& absent) {
   std::map<std::pair<std::string, int64_t>, Absent> volumes;
   for (const care::Point& point : series) {
     for (const care::Row& snapshot : point.snapshots) {
       const std::string_view place = snapshot.tag(care::tag::volume_at);
       if (members.empty() && place.empty()) continue;
       const care::VolumeMark mark = care::mark_of_snapshot(snapshot);
-      if (estate_.living.has(mark)) {
-        if (!place.empty()) estate_.places[snapshot.global_id] = "";
+      if (estate.living.has(mark)) {
+        if (!place.empty()) estate.places[snapshot.global_id] = "";
         continue;
       }
       Absent& volume = volumes[{mark.key, mark.born_s}];
@@ -69,7 +55,7 @@ void Whereabouts::add(const care::Series& series, const care::Now& now,
     }
   }
   if (volumes.empty()) return;
-  const bool asks_again = !members.empty() && depends_on_answer(estate_, series, now);
+  const bool asks_again = !members.empty() && depends_on_answer(estate, series, now);
   for (auto& [key, volume] : volumes) {
     volume.is_sought = !members.empty() && !has_left(volume.last_place, members) &&
                        (asks_again || volume.last_place != never_found);
@@ -80,49 +66,63 @@ void Whereabouts::add(const care::Series& series, const care::Now& now,
       volume.names.assign(names.begin(), names.end());
       if (is_place(volume.last_place)) volume.names.push_back("~" + id_of_place(volume.last_place));
     }
-    absent_.push_back(std::move(volume));
+    absent.push_back(std::move(volume));
   }
 }
 
-void Whereabouts::skip_answered() {
-  while (next_ < absent_.size() && absent_[next_].names.empty()) ++next_;
-}
-
-std::optional<Call> Whereabouts::question() const {
-  if (next_ == absent_.size()) return std::nullopt;
-  return find_in_system(absent_[next_].names.back());
-}
-
-void Whereabouts::take(const Result<api::Value>& answer) {
-  has_asked_ = true;
-  Absent& volume = absent_.at(next_);
-  volume.names.pop_back();
-  const auto found = volume_found(answer, *volume.snapshots.front());
-  if (!found.ok()) {
-    volume.is_unknown = true;
-  } else if (found->has_value()) {
-    const api::Value& row = answer->elements().front();
-    volume.found_place = row["clusterId"].text_or_empty() + ":" + row["globalId"].text_or_empty();
-    volume.names.clear();
+Task<> seek(api::AsyncClient& client, Absent& volume) {
+  for (; !volume.names.empty() && volume.found_place.empty(); volume.names.pop_back()) {
+    SP_AWAIT_VALUE(const auto found,
+                   find_in_system(client, volume.names.back(), *volume.snapshots.front()));
+    if (!found.ok())
+      volume.is_unknown = true;
+    else if (const std::optional<FoundVolume>& there = *found)
+      volume.found_place = there->cluster_id + ":" + there->row.global_id;
   }
-  skip_answered();
 }
 
-void Whereabouts::conclude(const std::set<std::string>& members) {
-  for (const Absent& volume : absent_) {
-    const bool is_found = !volume.found_place.empty();
-    const bool may_live = is_found || volume.is_unknown || has_left(volume.last_place, members);
-    const bool was_found = !volume.last_place.empty() && volume.last_place != never_found;
-    const std::string_view missing = was_found ? deleted_there : never_found;
-    for (const care::Row* const snapshot : volume.snapshots) {
-      if (may_live) estate_.living.add(care::mark_of_snapshot(*snapshot));
-      // Each snapshot has the place, because retention may delete any of them.
-      if (is_found)
-        estate_.places[snapshot->global_id] = volume.found_place;
-      else if (volume.is_sought && !may_live)
-        estate_.places[snapshot->global_id] = snapshot == volume.snapshots.front() ? missing : "";
-    }
+void record_place(care::Estate& estate, const Absent& volume,
+                  const std::set<std::string>& members) {
+  const bool is_found = !volume.found_place.empty();
+  const bool may_live = is_found || volume.is_unknown || has_left(volume.last_place, members);
+  const bool was_found = !volume.last_place.empty() && volume.last_place != never_found;
+  const std::string_view missing = was_found ? deleted_there : never_found;
+  for (const care::Row* const snapshot : volume.snapshots) {
+    if (may_live) estate.living.add(care::mark_of_snapshot(*snapshot));
+    // Each snapshot has the place, because retention may delete any of them.
+    if (is_found)
+      estate.places[snapshot->global_id] = volume.found_place;
+    else if (volume.is_sought && !may_live)
+      estate.places[snapshot->global_id] = snapshot == volume.snapshots.front() ? missing : "";
   }
+}
+
+}  // namespace
+
+std::set<std::string> members_in(const api::SpStatus::System& system) {
+  std::set<std::string> members;
+  for (const api::SpStatus::Member& member : system.members) {
+    if (member.state != "joining" && member.state != "leaving" && member.state != "forgotten")
+      members.insert(member.cluster_id);
+    else if (member.is_own)
+      return {};
+  }
+  return members;
+}
+
+Task<Status> locate_absent_volumes(api::AsyncClient& client, care::Estate& estate, care::Now now,
+                                   std::set<std::string> members) {
+  std::vector<Absent> absent;
+  for (const auto& [id, series] : estate.points)
+    if (id.site.empty()) add_absent(estate, series, now, members, absent);
+  for (Absent& volume : absent) SP_AWAIT_DONE(seek(client, volume));
+  if (std::ranges::any_of(absent, &Absent::is_sought)) {
+    // Read again, because the volumes of a member that has just left are reported as missing.
+    SP_AWAIT(const auto status, client.call(api::SpStatus()));
+    members = members_in(status.system);
+  }
+  for (const Absent& volume : absent) record_place(estate, volume, members);
+  co_return {};
 }
 
 }  // namespace sp::keeper

@@ -43,7 +43,7 @@ enum class Hindrance : uint8_t {
   fault_sets,   // a mass outage
   maintenance,  // of a node with disks
   paused,       // an administrator has paused the drain of one of the disks
-  // Found by the management service (mgmt/healing.h):
+  // Found by the management service (mgmt/planning/healing.h):
   delay,      // a disk has not been down for long enough
   placement,  // the other disks are in too few fault sets
   space,      // the other disks would be too full

@@ -1,6 +1,7 @@
 #include "cluster/wire/frame.h"
 
 #include "platform/base/checksum.h"
+#include "platform/base/reason.h"
 
 namespace sp::wire {
 
@@ -13,7 +14,9 @@ uint64_t frame_crc(const FrameHeader& header, Bytes body) {
   return crc64(body, crc64(struct_bytes(header).first(crc_covers)));
 }
 
-Error bad(std::string what) { return {Code::invalid, "bad frame: " + std::move(what)}; }
+Error bad(std::string what) {
+  return Error(Code::invalid, "bad frame: " + std::move(what)).because(Reason::bad_frame);
+}
 
 }  // namespace
 

@@ -6,6 +6,7 @@
 #include "cluster/wire/stripe_messages.h"
 #include "platform/base/checksum.h"
 #include "platform/base/limits.h"
+#include "platform/base/reason.h"
 
 namespace sp::wire {
 
@@ -85,8 +86,6 @@ Message send_again(const Message& asked, const Buffer& data) {
   return {MessageType::sent_again, asked.request, {}, arrived ? Buffer() : data};
 }
 
-bool is_bad_frame(const Error& why) {
-  return why.code() == Code::invalid && why.message().starts_with("bad frame");
-}
+bool is_bad_frame(const Error& why) { return why.reason() == Reason::bad_frame; }
 
 }  // namespace sp::wire

@@ -6,6 +6,7 @@
 #include "cluster/wire/ledger.h"
 #include "cluster/wire/path_messages.h"
 #include "cluster/wire/tls_channel.h"
+#include "platform/base/reason.h"
 
 namespace sp::wire {
 
@@ -311,7 +312,8 @@ bool Path::take_header() {
   }
   const Bytes body = bytes.subspan(sizeof(FrameHeader), header->body_bytes);
   if (!body_matches(*header, body))
-    return spoil(Error(Code::invalid, "bad frame: the checksum does not match"));
+    return spoil(
+        Error(Code::invalid, "bad frame: the checksum does not match").because(Reason::bad_frame));
   ++sequence_in_;
   begin_ += size;
   if (is_of_tls) return type == MessageType::path_keys ? take_keys(body) : take_cipher_switch();

@@ -5,17 +5,17 @@
 
 #include <algorithm>
 
-#include "api/fields.h"
+#include "api/calls/attachments.h"
+#include "api/calls/lists.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/in_use.h"
-#include "mgmt/reassign.h"
-#include "mgmt/scope.h"
-#include "mgmt/target_views.h"
-#include "mgmt/views.h"
-#include "platform/base/client_id.h"
+#include "mgmt/planning/scope.h"
+#include "mgmt/planning/target_views.h"
+#include "mgmt/planning/views.h"
+#include "mgmt/requests/in_use.h"
+#include "mgmt/requests/reassign.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -52,108 +52,6 @@ void put_detailed(Json& json, const map::Map& map, const map::Attachment& row) {
 }
 
 using Plan = map::ReassignBeside;
-
-// Drivers compare the whole text.
-constexpr std::string_view no_such_client = "No such client registered";
-
-std::vector<ClientId> clients(Fields& fields, const map::Map& map, std::string_view key) {
-  const auto ids = fields.ids(key, 4095).value_or(std::vector<uint16_t>());
-  for (const ClientId id : ids) {
-    if (!map.nodes.contains(service_of_client(id).node) && !map.client_hosts.contains(id))
-      fields.missing(fmt::format(
-          "{}: client {} does not exist: clients have the numbers of their nodes", key, id));
-  }
-  return ids;
-}
-
-// One element of the list: "volume", or "snapshot", which nobody writes to. Errors name it.
-Status read_item(const Value& item, Context& context, Plan& plan) {
-  const map::Map& map = context.map();
-  Fields fields(item);
-  map::Reassignment reassignment;
-  const bool snapshot = fields.has("snapshot");
-  if (!snapshot) fields.require("volume");
-  if (snapshot && fields.has("volume")) fields.fault("volume and snapshot exclude each other");
-  if (snapshot && fields.has("rw"))
-    fields.fault("rw: a snapshot is attached for reading only; make a volume of it to write");
-  const auto name = fields.text(snapshot ? "snapshot" : "volume");
-  const Value* detach = fields.find("detach");
-  reassignment.detach_all =
-      detach != nullptr && detach->text() != nullptr && *detach->text() == "all";
-  if (!reassignment.detach_all) reassignment.detach = clients(fields, map, "detach");
-  reassignment.read_write = clients(fields, map, "rw");
-  reassignment.read_only = clients(fields, map, "ro");
-  const bool force = fields.boolean("force").value_or(false);
-  for (const char* only_between_clusters : {"allowRemoteExported", "mcMode", "onRemoteAttached"})
-    fields.ignore(only_between_clusters);
-  const auto is_guest = [&map](ClientId client) {
-    return map::system_client(map, client).home != map.cluster.id;
-  };
-  const bool pulls = item["mcMode"].text_or_empty() != "export" &&
-                     std::ranges::any_of(reassignment.read_write, is_guest);
-  for (const ClientId client : reassignment.read_write) {
-    const auto& others = reassignment.read_only;
-    if (std::find(others.begin(), others.end(), client) != others.end())
-      fields.fault(fmt::format("client {} is in both rw and ro", client));
-  }
-  // Refused here, as the clients are asked to detach before the whole of it is proposed.
-  for (const ClientId client : reassignment.detach) {
-    for (const auto* list : {&reassignment.read_write, &reassignment.read_only}) {
-      if (std::find(list->begin(), list->end(), client) != list->end())
-        fields.fault(fmt::format("client {} is named twice; name it once", client));
-    }
-  }
-  if (const Status status = fields.finish(); !status.ok()) {
-    const bool unknown = status.error().code() == Code::not_found && !context.careful();
-    return unknown ? Error(Code::invalid, std::string(no_such_client)) : status;
-  }
-  auto volume = snapshot ? context.snapshot(*name) : context.volume(*name);
-  if (!volume.ok()) return std::move(volume).error();
-  reassignment.volume = (*volume)->id;
-  if (pulls) plan.pulled.insert(reassignment.volume);
-  if (force) plan.forced.insert(reassignment.volume);
-  plan.volumes.push_back(std::move(reassignment));
-  return {};
-}
-
-std::string named_in(const Value& item) {
-  return item[item["snapshot"].is_null() ? "volume" : "snapshot"].text_or_empty();
-}
-
-Result<Plan> read_plan(const Value& list, Context& context) {
-  if (list.array() == nullptr || list.array()->empty())
-    return Error(Code::invalid, "the request must be a list of objects, one a volume");
-  if (list.array()->size() > limits::attachments_per_client_max)
-    return Error(Code::invalid,
-                 fmt::format("{} volumes in one request: at most {}", list.array()->size(),
-                             limits::attachments_per_client_max));
-  Plan plan;
-  for (size_t i = 0; i < list.array()->size(); ++i) {
-    Status status = read_item((*list.array())[i], context, plan);
-    if (status.ok()) continue;
-    if (status.error().message() == no_such_client) return std::move(status).error();
-    return Error(status.error())
-        .with(fmt::format("element {} ({})", i, named_in((*list.array())[i]).substr(0, 200)));
-  }
-  std::vector<VolumeId> volumes;
-  for (const auto& reassignment : plan.volumes) volumes.push_back(reassignment.volume);
-  std::sort(volumes.begin(), volumes.end());
-  if (std::adjacent_find(volumes.begin(), volumes.end()) != volumes.end())
-    return Error(Code::invalid, "a volume is named twice in one request");
-  return plan;
-}
-
-// Of VolumesReassignWait, whose list may be in an object with a timeout.
-Result<Plan> read_waiting_plan(Context& context, io::Duration& timeout) {
-  if (context.json().array() != nullptr) return read_plan(context.json(), context);
-  Fields fields(context.json());
-  fields.require("reassign");
-  if (const auto seconds = fields.number("attachTimeout", 0, 1u << 30))
-    timeout = std::chrono::seconds(*seconds);
-  const Value* const list = fields.find("reassign");
-  SP_CHECK(fields.finish());
-  return read_plan(*list, context);
-}
 
 // Everything asked for has happened on the clients.
 bool settled(const map::Map& map, const Plan& asked) {
@@ -225,15 +123,78 @@ bool gone_again(const map::Map& map, const Plan& asked) {
   return false;
 }
 
-}  // namespace
-
-bool refuse_reassign_call(Context& context, const Call& call) {
-  io::Duration timeout{};
-  const auto plan = call.path.ends_with("Wait") ? read_waiting_plan(context, timeout)
-                                                : read_plan(context.json(), context);
-  if (!plan.ok()) context.fail(plan.error());
-  return !plan.ok() || refuse_wish(context, *plan);
+Reply attachments_list(Context& context) {
+  Json json;
+  json.begin_array();
+  for (const auto& [key, row] : context.map().attachments) {
+    if (!is_held_by(context.map(), context.caller(), row.volume) || row.device == map::mover_device)
+      continue;
+    json.begin_object();
+    put_attachment(json, context.map(), row);
+    json.end_object();
+  }
+  return json.end_array().take();
 }
+
+// An export without owner is listed too, with client 0: who asks what is in use has to see it.
+Reply attachments_detailed(Context& context, SpAttachmentsList) {
+  const map::Map& map = context.map();
+  Json json;
+  json.begin_array();
+  for (const auto& [key, row] : map.attachments)
+    if (is_held_by(map, context.caller(), row.volume) && row.device != map::mover_device)
+      put_detailed(json, map, row);
+  const auto put_unserved = [&](VolumeId volume, bool read_only) {
+    if (map::owner_of(map, volume) == 0 && !map.remote_exports.contains(volume) &&
+        is_held_by(map, context.caller(), volume))
+      put_detailed(json, map,
+                   {volume, 0, read_only ? map::Rights::read_only : map::Rights::read_write});
+  };
+  for (const auto& [volume, row] : map.exports) put_unserved(volume, row.read_only);
+  for (const auto& [volume, row] : map.shares) put_unserved(volume, false);
+  for (const auto& [volume, mark] : map.export_marks)
+    if (!map::is_in_transit(map, volume)) put_unserved(volume, map::is_snapshot(map, volume));
+  return json.end_array().take();
+}
+
+Reply volumes_reassign(Context& context) {
+  SP_CO_TRY(const ReassignPlan plan, read_reassign_call(context, VolumesReassign::call));
+  SP_AWAIT_CHECK(reassign(context, plan.wish));
+  co_return context.ok();
+}
+
+Reply volumes_reassign_wait(Context& context) {
+  SP_CO_TRY(const ReassignPlan plan, read_reassign_call(context, VolumesReassignWait::call));
+  SP_AWAIT_CHECK(reassign(context, plan.wish));
+  if (plan.timeout == io::Duration::zero()) co_return context.ok();
+  const Generations leaving = being_detached(context.map(), plan.wish);
+  SP_AWAIT(const bool is_settled,
+           context.wait([&] { return settled(context.map(), plan.wish); }, plan.timeout));
+  const map::Map& map = context.map();
+  if (!is_settled)
+    co_return Error(Code::timed_out,
+                    unsettled_text(map, plan.wish) + "; the request stays in force");
+  SP_CO_CHECK(check_not_moved(context, plan.wish));
+  if (has_moved_away(map, plan.wish))
+    co_return Error(Code::timed_out,
+                    "the volume has moved to another member meanwhile; the request stays in force");
+  if (gone_again(map, plan.wish))
+    co_return Error(Code::refused, "the volume was detached by another request meanwhile");
+  if (is_taken_back(map, leaving))
+    co_return Error(Code::refused, "another request has attached the volume again meanwhile");
+  co_return context.ok();
+}
+
+// A Call reads only objects, and these requests may be lists. Routing still needs their members.
+template <class Request>
+Call reassign_row(Reply (*handler)(Context&)) {
+  Call call(Request::call, handler);
+  Schema describer(call.members);
+  Request{}.fields(describer);
+  return call;
+}
+
+}  // namespace
 
 std::string_view attachment_state(const map::Map& map, const map::Attachment& row) {
   if (is_abandoned(map, row)) return "gone";
@@ -246,97 +207,13 @@ std::string_view attachment_state(const map::Map& map, const map::Attachment& ro
   SP_UNREACHABLE();
 }
 
-namespace {
-
-void attachments_list(const ContextPtr& context) {
-  Json json;
-  json.begin_array();
-  for (const auto& [key, row] : context->map().attachments) {
-    if (!is_held_by(context->map(), context->caller(), row.volume) ||
-        row.device == map::mover_device)
-      continue;
-    json.begin_object();
-    put_attachment(json, context->map(), row);
-    json.end_object();
-  }
-  json.end_array();
-  context->reply(json.take());
-}
-
-// An export without owner is listed too, with client 0: who asks what is in use has to see it.
-void attachments_detailed(const ContextPtr& context) {
-  const map::Map& map = context->map();
-  Json json;
-  json.begin_array();
-  for (const auto& [key, row] : map.attachments)
-    if (is_held_by(map, context->caller(), row.volume) && row.device != map::mover_device)
-      put_detailed(json, map, row);
-  const auto put_unserved = [&](VolumeId volume, bool read_only) {
-    if (map::owner_of(map, volume) == 0 && !map.remote_exports.contains(volume) &&
-        is_held_by(map, context->caller(), volume))
-      put_detailed(json, map,
-                   {volume, 0, read_only ? map::Rights::read_only : map::Rights::read_write});
-  };
-  for (const auto& [volume, row] : map.exports) put_unserved(volume, row.read_only);
-  for (const auto& [volume, row] : map.shares) put_unserved(volume, false);
-  for (const auto& [volume, mark] : map.export_marks)
-    if (!map::is_in_transit(map, volume)) put_unserved(volume, map::is_snapshot(map, volume));
-  json.end_array();
-  context->reply(json.take());
-}
-
-void volumes_reassign(const ContextPtr& context) {
-  auto plan = read_plan(context->json(), *context);
-  if (!plan.ok()) return context->fail(plan.error());
-  reassign(context, *plan, [context] { context->reply_ok(); });
-}
-
-void volumes_reassign_wait(const ContextPtr& context) {
-  io::Duration timeout = limits::api_wait_max;
-  auto plan = read_waiting_plan(*context, timeout);
-  if (!plan.ok()) return context->fail(plan.error());
-  const auto asked = std::make_shared<const Plan>(std::move(plan).value());
-  reassign(context, *asked, [context, asked, timeout] {
-    if (timeout == io::Duration::zero()) return context->reply_ok();
-    // The Context outlives the wait, so the map that `over` looks at is there.
-    Context* raw = context.get();
-    context->wait([raw, asked] { return settled(raw->map(), *asked); }, timeout,
-                  [raw, asked, leaving = being_detached(raw->map(), *asked)](bool over) {
-                    if (!over)
-                      return raw->fail(names::timeout, unsettled_text(raw->map(), *asked) +
-                                                           "; the request stays in force");
-                    if (refuse_moved(*raw, *asked)) return;
-                    if (has_moved_away(raw->map(), *asked))
-                      return raw->fail(names::timeout,
-                                       "the volume has moved to another member meanwhile; the "
-                                       "request stays in force");
-                    if (gone_again(raw->map(), *asked))
-                      return raw->fail(names::refused,
-                                       "the volume was detached by another request meanwhile");
-                    if (is_taken_back(raw->map(), leaving))
-                      return raw->fail(names::refused,
-                                       "another request has attached the volume again meanwhile");
-                    raw->reply_ok();
-                  });
-  });
-}
-
-}  // namespace
-
 CallRows attachment_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "AttachmentsList", attachments_list, "List the attachments.",
-       needs(Role::viewer, Scope::tenants_and_hosts)},
-      {"GET", "SpAttachmentsList", attachments_detailed,
-       "List the attachments with their state, device, generation, target service and export.",
-       needs(Role::viewer, Scope::tenants_and_hosts)},
-      {"POST", "VolumesReassign", volumes_reassign, "Attach and detach volumes and snapshots.",
-       needs(Role::volumes, Scope::tenants_and_hosts)},
-      {"POST", "VolumesReassignWait", volumes_reassign_wait,
-       "Like VolumesReassign, and wait for the clients.",
-       needs(Role::volumes, Scope::tenants_and_hosts)},
-  };
-  return rows;
+  return {{{"GET", "AttachmentsList", "List the attachments.",
+            needs(Role::viewer, Scope::tenants_and_hosts), lists_all_members},
+           attachments_list},
+          attachments_detailed,
+          reassign_row<VolumesReassign>(volumes_reassign),
+          reassign_row<VolumesReassignWait>(volumes_reassign_wait)};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

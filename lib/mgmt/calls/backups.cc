@@ -3,122 +3,86 @@
 
 #include <set>
 
-#include "api/fields.h"
+#include "api/calls/backups.h"
+#include "api/calls/lists.h"
+#include "api/calls/volumes.h"
 #include "cluster/map/system_rules.h"
 #include "mgmt/calls/sites.h"
-#include "mgmt/snapshot_names.h"
+#include "mgmt/planning/views.h"
+#include "mgmt/requests/take_snapshots.h"
 #include "mgmt/system/departing.h"
-#include "mgmt/take_snapshots.h"
-#include "mgmt/views.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-constexpr size_t backups_per_request_max = 256;
-
-Result<map::OpenCut> read_backup(Context& context, bool is_group) {
-  Fields fields(context.json());
-  fields.require("location");
-  fields.require(is_group ? "volumes" : "volume");
-  const std::string location = fields.text("location").value_or("");
-  auto tags = fields.tags("tags");
-  const std::vector<std::string> names = is_group ? fields.texts("volumes", backups_per_request_max)
-                                                  : std::vector{fields.text("volume").value_or("")};
-  if (names.empty()) fields.fault("volumes must name a volume");
-  SP_CHECK(fields.finish());
-  SP_TRY(const Site site, site_named(context.map(), location));
+Task<Result<std::vector<VolumeId>>> take_backups(Context& context, VolumesGroupBackup request) {
+  SP_AWAIT_DONE(context.take_turn());
+  SP_CO_TRY(const Site site, site_named(context.map(), request.location));
   if (!site.can_be_called())
-    return Error(
-        Code::refused,
-        fmt::format("nothing can go to location {}: it has no bridge with a host key", location));
-  tags[site_tag::to + location] = "1";
+    co_return Error(Code::refused,
+                    fmt::format("nothing can go to location {}: it has no bridge with a host key",
+                                request.location));
+  request.tags[site_tag::to + request.location] = "1";
   map::OpenCut open{.created_ms = context.time_ms()};
-  std::set<std::string> taken;
-  for (const std::string& name : names) {
-    SP_TRY(const map::Volume* const volume, context.volume(name));
-    const std::string made =
-        made_name(context.map(), context.volume_names(), *volume, open.created_ms, taken);
-    taken.insert(made);
-    open.items.push_back({volume->id, made, tags});
+  for (const std::string& name : request.volumes) {
+    SP_CO_TRY(const map::Volume* const volume, context.volume(name));
+    add_to_cut(context, open, {.volume = volume->id, .tags = request.tags});
   }
-  return open;
+  SP_AWAIT_RETURN(take_snapshots(context, open));
 }
 
 // The id is the same at both sites: find_snapshot() knows a copy by that of its origin.
-void reply_backup(Context& context, const std::vector<VolumeId>& ids) {
+Reply volume_backup(Context& context, VolumeBackup request) {
+  const VolumesGroupBackup group{{request.volume}, request.location, request.tags};
+  SP_AWAIT(const auto ids, take_backups(context, group));
   const map::Map& map = context.map();
   const std::string id = global_id(map, ids.front());
   Json json;
   json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
   json.put("autoName", map.volumes.at(ids.front()).name).put("globalId", id).put("remoteId", id);
-  context.reply(json.end_object().take());
+  co_return json.end_object().take();
 }
 
-void reply_group_backup(Context& context, const std::vector<VolumeId>& ids) {
-  const map::Map& map = context.map();
-  const auto& names = context.json()["volumes"].elements();
+Reply volumes_group_backup(Context& context, VolumesGroupBackup request) {
+  SP_AWAIT(const auto ids, take_backups(context, request));
   Json json;
-  json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
+  json.begin_object().put_boolean("ok", true).put_number("generation", context.map().index);
   json.key("backups").begin_object();
   for (size_t i = 0; i < ids.size(); ++i) {
-    const std::string id = global_id(map, ids[i]);
-    json.key(names.at(i).text_or_empty()).begin_object();
+    const std::string id = global_id(context.map(), ids[i]);
+    json.key(request.volumes.at(i)).begin_object();
     json.put("remoteId", id).put("snapshotGlobalId", id).end_object();
   }
-  context.reply(json.end_object().end_object().take());
+  co_return json.end_object().end_object().take();
 }
 
-void back_up(const ContextPtr& context, bool is_group) {
-  context->in_turn([context, is_group] {
-    const auto open = read_backup(*context, is_group);
-    if (!open.ok()) return context->fail(open.error());
-    take_snapshots(*context, *open, is_group ? reply_group_backup : reply_backup);
-  });
-}
-
-Result<map::UpdateVolume> read_export(Context& context) {
-  Fields fields(context.json());
-  fields.require("snapshot");
-  fields.require("location");
-  const auto name = fields.text("snapshot"), location = fields.text("location");
-  SP_CHECK(fields.finish());
-  SP_TRY(const map::Volume* const snapshot, context.snapshot(*name));
-  SP_TRY(const Site site, site_named(context.map(), *location));
+Reply snapshot_export(Context& context, SnapshotExport request) {
+  SP_TRY(const map::Volume* const snapshot, context.snapshot(request.snapshot));
+  SP_TRY(const Site site, site_named(context.map(), request.location));
   if (site.keys.empty() && site.via.empty())
     return Error(Code::refused,
                  fmt::format("location {} cannot call this cluster: it has no bridge", site.name));
-  return map::UpdateVolume{.volume = snapshot->id, .tags = {{site_tag::exported + site.name, "1"}}};
+  return context.commit(
+      map::UpdateVolume{.volume = snapshot->id, .tags = {{site_tag::exported + site.name, "1"}}});
 }
 
-Result<map::UpdateVolume> read_unexport(Context& context) {
-  Fields fields(context.json());
-  fields.require("snapshot");
-  const auto name = fields.text("snapshot"), location = fields.text("location");
-  const bool all = fields.boolean("all").value_or(false),
-             force = fields.boolean("force").value_or(false);
-  if (all == location.has_value()) fields.fault("give location, or all");
-  SP_CHECK(fields.finish());
-  SP_TRY(const map::Volume* const snapshot, context.snapshot(*name));
+Reply snapshot_unexport(Context& context, SnapshotUnexport request) {
+  SP_TRY(const map::Volume* const snapshot, context.snapshot(request.snapshot));
   map::UpdateVolume update{.volume = snapshot->id};
   for (const auto& [key, value] : snapshot->tags) {
     for (const std::string prefix : {site_tag::exported, site_tag::sent, site_tag::to}) {
-      if (!key.starts_with(prefix) || (!all && key != prefix + *location)) continue;
-      if (prefix == site_tag::to && !force)
+      if (!key.starts_with(prefix) || (!request.all && key != prefix + *request.location)) continue;
+      if (prefix == site_tag::to && !request.force)
         return Error(Code::refused,
-                     fmt::format("'{}' is still on its way to {}: wait, or give force", *name,
-                                 key.substr(prefix.size())));
+                     fmt::format("'{}' is still on its way to {}: wait, or give force",
+                                 request.snapshot, key.substr(prefix.size())));
       update.tags[key] = "";
     }
   }
-  if (all || !update.tags.empty()) return update;
-  return Error(Code::not_found,
-               fmt::format("'{}' is not exported to {}", *name, care::in_quotes(*location)));
-}
-
-void change_export(const ContextPtr& context, const Result<map::UpdateVolume>& update) {
-  if (!update.ok()) return context->fail(update.error());
-  context->command(*update, [context](uint64_t) { context->reply_ok(); });
+  if (request.all || !update.tags.empty()) return context.commit(update);
+  return Error(Code::not_found, fmt::format("'{}' is not exported to {}", request.snapshot,
+                                            care::in_quotes(*request.location)));
 }
 
 // All layers below what a site has sent, but for those that are there without it.
@@ -144,16 +108,8 @@ std::map<std::string, uint64_t> bytes_by_site(const map::Map& map, const Usage& 
   return bytes;
 }
 
-void volume_backup(const ContextPtr& context) { back_up(context, false); }
-void volumes_group_backup(const ContextPtr& context) { back_up(context, true); }
-
-void snapshot_export(const ContextPtr& context) { change_export(context, read_export(*context)); }
-void snapshot_unexport(const ContextPtr& context) {
-  change_export(context, read_unexport(*context));
-}
-
-void exports_list(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply exports_list(Context& context) {
+  const map::Map& map = context.map();
   Json json;
   json.begin_object().key("exports").begin_array();
   for (const auto& [id, row] : map.volumes) {
@@ -169,102 +125,81 @@ void exports_list(const ContextPtr& context) {
       json.put_boolean("backingUp", row.tags.contains(site_tag::to + location)).end_object();
     }
   }
-  context->reply(json.end_array().end_object().take());
+  return json.end_array().end_object().take();
 }
 
 // No volume needs an export to another cluster, so none can be in these lists.
-void volume_exports_list(const ContextPtr& context) { context->reply(R"({"exports":[]})"); }
-void volumes_remote_list(const ContextPtr& context) { context->reply(R"({"volumes":[]})"); }
+Reply volume_exports_list(Context&) { return R"({"exports":[]})"; }
+Reply volumes_remote_list(Context&) { return R"({"volumes":[]})"; }
 
-void refuse_shared_volumes(const ContextPtr& context) {
-  context->fail(names::not_supported,
-                "a volume or snapshot belongs to one cluster, and only copies of snapshots go to "
-                "others: use VolumeBackup or SnapshotExport here, and VolumeFromRemote there");
-}
-
-bool is_in_system(const Context& context) {
-  return !map::peers_of(context.map().system_members, context.map().cluster.id).empty();
+Status check_can_share_volumes(const map::Map& map) {
+  if (!map::peers_of(map.system_members, map.cluster.id).empty()) return {};
+  return error_named(
+      names::not_supported,
+      "a volume or snapshot belongs to one cluster, and only copies of snapshots go to "
+      "others: use VolumeBackup or SnapshotExport here, and VolumeFromRemote there");
 }
 
 // Every member may attach every volume, so there is nothing to do.
-void volume_export(const ContextPtr& context) {
-  if (!is_in_system(*context)) return refuse_shared_volumes(context);
-  const auto volume = context->volume(context->argument(0));
-  volume.ok() ? context->reply_ok() : context->fail(volume.error());
+Reply volume_export(Context& context) {
+  SP_CHECK(check_can_share_volumes(context.map()));
+  SP_CHECK(context.volume(context.argument(0)));
+  return context.ok();
 }
 
-void move_to_remote(const ContextPtr& context, decltype(&Context::volume) find) {
-  if (!is_in_system(*context)) return refuse_shared_volumes(context);
-  Fields fields(context->json());
-  const auto name = fields.text("cluster"), id = fields.text("clusterId");
-  if (name.has_value() == id.has_value()) fields.fault("give either cluster or clusterId");
-  const std::string others =
-      fields.choice("onAttached", {"fail", "detach", "detachForce", "export"});
-  const bool is_dry_run = fields.boolean("dryRun").value_or(false);
-  const bool allows_weaker = fields.boolean("allowWeaker").value_or(false);
-  const bool merges = fields.boolean("merge").value_or(false);
-  const bool with_remains =
-      find == &Context::snapshot && fields.boolean("withRemains").value_or(false);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const auto row = ((*context).*find)(context->argument(0));
-  if (!row.ok()) return context->fail(row.error());
-  if (const auto* const member = named_member(*context, name.value_or(id.value_or(""))))
-    begin_departure(context, {.volume = (*row)->id,
-                              .to = member->id,
-                              .is_dry_run = is_dry_run,
-                              .on_attached = others.empty() ? "fail" : others,
-                              .with_remains = with_remains,
-                              .allows_weaker = allows_weaker,
-                              .merges = merges,
-                              .is_for_cloud = !context->careful()});
-}
-void volume_move_to_remote(const ContextPtr& context) { move_to_remote(context, &Context::volume); }
-void snapshot_move_to_remote(const ContextPtr& context) {
-  move_to_remote(context, &Context::snapshot);
+Reply move_to_remote(Context& context, const Result<const map::Volume*>& found,
+                     const VolumeMoveToRemote& request, bool with_remains, Fields& faults) {
+  SP_CHECK(check_can_share_volumes(context.map()));
+  SP_CHECK(faults.finish());
+  SP_TRY(const map::Volume* const row, found);
+  SP_TRY(const auto* const member,
+         named_member(context, request.cluster ? *request.cluster : *request.cluster_id));
+  const std::string others = request.on_attached.empty() ? "fail" : request.on_attached;
+  return begin_departure(context, {.volume = row->id,
+                                   .to = member->id,
+                                   .is_dry_run = request.options.dry_run,
+                                   .on_attached = others,
+                                   .with_remains = with_remains,
+                                   .allows_weaker = request.options.allow_weaker,
+                                   .merges = request.options.merge,
+                                   .is_for_cloud = !context.careful()});
 }
 
-void sites_space(const ContextPtr& context) {
-  context->count_usage([context](const Usage& usage) {
-    if (!usage.missing.empty())
-      return context->fail(names::try_again, "not everything can be counted now: " + usage.missing);
-    Json json;
-    json.begin_object();
-    for (const auto& [site, bytes] : bytes_by_site(context->map(), usage))
-      json.put_number(site, bytes);
-    context->reply(json.end_object().take());
-  });
+Reply volume_move_to_remote(Context& context, VolumeMoveToRemote request, Fields& faults) {
+  return move_to_remote(context, context.volume(request.name), request, false, faults);
+}
+
+Reply snapshot_move_to_remote(Context& context, SnapshotMoveToRemote request, Fields& faults) {
+  const auto snapshot = context.snapshot(request.move.name);
+  return move_to_remote(context, snapshot, request.move, request.with_remains, faults);
+}
+
+Reply sites_space(Context& context, SpSitesSpace) {
+  SP_AWAIT_VALUE(const Usage usage, context.count_usage());
+  if (usage.missing.empty()) co_return encode(bytes_by_site(context.map(), usage));
+  co_return Error(Code::transient, "not everything can be counted now: " + usage.missing);
 }
 
 }  // namespace
 
 CallRows backup_calls() {
-  static constexpr Call rows[] = {
-      {"POST", "VolumeBackup", volume_backup,
-       "Take a snapshot of a volume, to be sent to a location as a backup.", needs(Role::volumes)},
-      {"POST", "VolumesGroupBackup", volumes_group_backup,
-       "Like VolumeBackup, for several volumes at the same moment.", needs(Role::volumes)},
-      {"POST", "SnapshotExport", snapshot_export, "Allow a location to fetch a snapshot.",
-       needs(Role::volumes)},
-      {"POST", "SnapshotUnexport", snapshot_unexport,
-       "End the export of a snapshot to one location or to all locations.", needs(Role::volumes)},
-      {"GET", "ExportsList", exports_list, "List the exported snapshots and the backups.",
-       needs(Role::viewer)},
-      {"GET", "SpSitesSpace", sites_space,
-       "Report how many bytes each other site stores in this cluster.", needs(Role::viewer)},
-      {"GET", "VolumeExportsList", volume_exports_list,
-       "Return an empty list, because no volume needs an export to another cluster.",
-       needs(Role::viewer)},
-      {"GET", "VolumesRemoteList", volumes_remote_list,
-       "Return an empty list, because no volume needs an export to another cluster.",
-       needs(Role::viewer)},
-      {"POST", "VolumeExport/{volume}", volume_export,
-       "Succeed in a system, where every member may attach the volume.", needs(Role::volumes)},
-      {"POST", "VolumeMoveToRemote/{volume}", volume_move_to_remote,
-       "Move a volume to another member of the system.", needs(Role::volumes)},
-      {"POST", "SnapshotMoveToRemote/{snapshot}", snapshot_move_to_remote,
-       "Move a snapshot to another member of the system.", needs(Role::volumes)},
-  };
-  return rows;
+  constexpr auto always_empty =
+      "Return an empty list, because no volume needs an export to another cluster.";
+  return {
+      volume_backup,
+      volumes_group_backup,
+      snapshot_export,
+      snapshot_unexport,
+      sites_space,
+      volume_move_to_remote,
+      snapshot_move_to_remote,
+      {{"GET", "ExportsList", "List the exported snapshots and the backups.", needs(Role::viewer)},
+       exports_list},
+      {{"GET", "VolumeExportsList", always_empty, needs(Role::viewer)}, volume_exports_list},
+      {{"GET", "VolumesRemoteList", always_empty, needs(Role::viewer)}, volumes_remote_list},
+      {{"POST", "VolumeExport/{volume}",
+        "Succeed in a system, where every member may attach the volume.", needs(Role::volumes)},
+       volume_export}};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -3,18 +3,16 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <memory>
 
-#include "api/fields.h"
+#include "api/calls/disks.h"
 #include "cluster/map/band_rules.h"
-#include "mgmt/balance_view.h"
-#include "mgmt/calls/drain.h"
-#include "mgmt/erasure.h"
-#include "mgmt/space_check.h"
-#include "mgmt/status/planned_warnings.h"
-#include "platform/base/units.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/planning/balance_view.h"
+#include "mgmt/planning/erasure.h"
+#include "mgmt/planning/planned_warnings.h"
+#include "mgmt/requests/space_check.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -22,25 +20,24 @@ constexpr size_t sets_a_command = 64;
 
 using Sets = std::vector<map::SetTarget>;
 
-// What is stored and how full disks are, then `then`; or the request has failed.
-void measure(const ContextPtr& context,
-             std::function<void(const Usage&, const std::vector<member::ServiceReport>&)> then) {
-  context->count_usage([context, then = std::move(then)](const Usage& usage) {
-    if (!usage.missing.empty())
-      return context->fail(names::try_again, "not everything can be counted now: " + usage.missing);
-    context->reports([context, usage, then](Context::Reports reports) {
-      if (!reports.ok()) return context->fail(reports.error());
-      Usage of_copies = usage;
-      of_copies.sets =
-          bytes_that_move(context->map(), codings_of(context->map(), *reports), usage, false);
-      then(of_copies, *reports);
-    });
-  });
+// What is stored, and how full the disks are.
+struct BalanceInput {
+  Usage usage;
+  Reports reports;
+};
+
+Task<Result<BalanceInput>> measure(Context& context) {
+  BalanceInput input;
+  SP_AWAIT(input.usage, count_all_usage(context));
+  SP_AWAIT(input.reports, context.reports());
+  const map::Map& map = context.map();
+  input.usage.sets = bytes_that_move(map, codings_of(map, input.reports), input.usage, false);
+  co_return std::move(input);
 }
 
-map::BalanceRequest request_of(const map::Map& map, const Usage& usage,
-                               const std::vector<member::ServiceReport>& reports,
-                               const std::string& template_name) {
+map::BalancePlan new_balance_plan(const map::Map& map, const BalanceInput& input,
+                                  const std::string& template_name = "") {
+  const auto& [usage, reports] = input;
   map::BalanceRequest request;
   request.sets = usage.sets;
   for (const auto& [id, disk] : map.disks)
@@ -53,65 +50,22 @@ map::BalanceRequest request_of(const map::Map& map, const Usage& usage,
       request.columns[group] = (figures.coded + figures.wasted) / map.groups.at(group).set_count;
   request.template_name = template_name;
   request.fill_percent_max = fill_percent_planned;
-  return request;
+  return map::plan_balance(map, request);
 }
 
 // Piece by piece: a set that has changed since ends it, and the answer says so.
-void retarget(const ContextPtr& context, const std::shared_ptr<const Sets>& sets, size_t from,
-              const std::function<void()>& then) {
-  if (from >= sets->size()) return then();
-  map::RetargetSets command;
-  const size_t to = std::min(from + sets_a_command, sets->size());
-  command.sets.assign(sets->begin() + static_cast<ptrdiff_t>(from),
-                      sets->begin() + static_cast<ptrdiff_t>(to));
-  context->command(command,
-                   [context, sets, to, then](uint64_t) { retarget(context, sets, to, then); });
-}
-
-void reply_moved(const ContextPtr& context, Sets sets) {
-  const auto all = std::make_shared<const Sets>(std::move(sets));
-  retarget(context, all, 0, [context, all] {
-    Json json;
-    json.begin_object().put_boolean("ok", true);
-    json.put_number("generation", context->map().index).put_number("sets", all->size());
-    context->reply(json.end_object().take());
-  });
-}
-
-// "template": only its sets. False: the request has failed.
-bool take_template(Context& context, Fields& fields, std::string& name) {
-  name = fields.text("template").value_or("");
-  if (!name.empty() && !context.map().templates.contains(name))
-    fields.missing(fmt::format("template '{}' does not exist", name.substr(0, 200)));
-  const Status status = fields.finish();
-  if (!status.ok()) context.fail(status.error());
-  return status.ok();
-}
-
-std::vector<DiskId> disks_in(const Value& list) {
-  std::vector<DiskId> disks;
-  for (const Value& one : list.elements())
-    disks.push_back(static_cast<DiskId>(one.integer_or_zero()));
-  return disks;
-}
-
-// As balance_plan has shown them.
-Sets sets_in(Fields& fields) {
-  Sets sets;
-  const Value* const given = fields.find("sets");
-  if (given == nullptr) return sets;
-  for (const Value& one : given->elements()) {
-    const auto group = parse_number(one["group"].text_or_empty(), UINT16_MAX);
-    const auto index = parse_number(one["set"].text_or_empty(), UINT16_MAX);
-    if (!group.ok() || !index.ok()) {
-      fields.fault("sets: each has the members group, set, before and after");
-      break;
-    }
-    sets.push_back({{static_cast<GroupId>(*group), static_cast<uint16_t>(*index)},
-                    disks_in(one["before"]),
-                    disks_in(one["after"])});
+Reply retarget(Context& context, Sets sets) {
+  for (size_t from = 0; from < sets.size(); from += sets_a_command) {
+    const auto piece = std::span(sets).subspan(from, std::min(sets_a_command, sets.size() - from));
+    SP_AWAIT_CHECK(context.propose(map::RetargetSets{Sets(piece.begin(), piece.end())}));
   }
-  return sets;
+  co_return encode(SetsRetargeted{{context.map().index}, sets.size()});
+}
+
+Status finish_with_template(Fields& faults, const map::Map& map, const std::string& name) {
+  if (!name.empty() && !map.templates.contains(name))
+    faults.missing(fmt::format("template '{}' does not exist", name.substr(0, 200)));
+  return faults.finish();
 }
 
 // What makes no sense is left out here, and refused by the command.
@@ -138,27 +92,23 @@ Rearrangement rearrangement_of(const map::Map& map, const Sets& sets) {
   return change;
 }
 
-void apply_sets(const ContextPtr& context, const Sets& sets) {
+Reply apply_sets(Context& context, Sets sets) {
   SpaceCheck check{.refusal = "this plan does not fit", .needs_all = true};
-  check.judge = [sets](Forecast& forecast, const map::Map& map) -> Status {
+  check.judge = [&sets](Forecast& forecast, const map::Map& map) -> Status {
     const Status fits = forecast.check_bytes(rearrangement_of(map, sets));
     if (fits.ok()) return {};
     return Error(Code::refused, fits.error().message() + "; make another plan");
   };
   check.may_be_forced = false;
-  check_space(context, check, [context, sets] { reply_moved(context, sets); });
+  SP_AWAIT_CHECK(check_space(context, check));
+  SP_AWAIT_RETURN(retarget(context, std::move(sets)));
 }
 
 // A plan that is made here counts what is under way by itself.
-void apply_plan(const ContextPtr& context, const std::string& template_name, const Sets& sets) {
-  if (!sets.empty()) return apply_sets(context, sets);
-  measure(context, [context, template_name](const Usage& usage, const auto& reports) {
-    context->in_turn([context, template_name, usage, reports] {
-      const map::Map& map = context->map();
-      reply_moved(context,
-                  map::plan_balance(map, request_of(map, usage, reports, template_name)).sets);
-    });
-  });
+Reply apply_new_plan(Context& context, std::string template_name) {
+  SP_AWAIT(const BalanceInput input, measure(context));
+  SP_AWAIT_DONE(context.take_turn());
+  SP_AWAIT_RETURN(retarget(context, new_balance_plan(context.map(), input, template_name).sets));
 }
 
 GroupId group_of(const map::Map& map, const std::string& template_name) {
@@ -166,74 +116,61 @@ GroupId group_of(const map::Map& map, const std::string& template_name) {
   return row == map.templates.end() ? GroupId{0} : row->second.group;
 }
 
-void balance_plan(const ContextPtr& context) {
-  Fields fields(context->json());
-  std::string name;
-  if (!take_template(*context, fields, name)) return;
-  measure(context, [context, name](const Usage& usage, const auto& reports) {
-    const map::Map& map = context->map();
-    Json json;
-    put_plan(json, map, map::plan_balance(map, request_of(map, usage, reports, name)));
-    context->reply(json.take());
-  });
+Reply balance_plan(Context& context, SpBalancePlan request, Fields& faults) {
+  SP_CO_CHECK(finish_with_template(faults, context.map(), request.template_name));
+  SP_AWAIT(const BalanceInput input, measure(context));
+  Json json;
+  put_plan(json, context.map(), new_balance_plan(context.map(), input, request.template_name));
+  co_return json.take();
 }
 
-void balance_apply(const ContextPtr& context) {
-  Fields fields(context->json());
-  const Sets sets = sets_in(fields);
-  std::string name;
-  if (take_template(*context, fields, name)) apply_plan(context, name, sets);
+Reply balance_apply(Context& context, SpBalanceApply request, Fields& faults) {
+  const bool has_plan = !request.sets.received.is_null();
+  const auto plan = decode<std::vector<PlannedSet>>(request.sets.received);
+  if (has_plan && !plan.ok())
+    faults.fault("sets: each has the members group, set, before and after");
+  SP_CHECK(finish_with_template(faults, context.map(), request.template_name));
+  if (!has_plan) return apply_new_plan(context, request.template_name);
+  Sets sets;
+  for (const PlannedSet& one : *plan) sets.push_back({{one.group, one.set}, one.before, one.after});
+  return apply_sets(context, std::move(sets));
 }
 
-void balance_cancel(const ContextPtr& context) {
-  Fields fields(context->json());
-  std::string name;
-  if (!take_template(*context, fields, name)) return;
-  reply_moved(context, map::stop_moves(context->map(), group_of(context->map(), name)));
+Reply balance_cancel(Context& context, SpBalanceCancel request, Fields& faults) {
+  const map::Map& map = context.map();
+  SP_CHECK(finish_with_template(faults, map, request.template_name));
+  return retarget(context, map::stop_moves(map, group_of(map, request.template_name)));
 }
 
-void balance_status(const ContextPtr& context) {
-  measure(context, [context](const Usage& usage, const auto&) {
-    Json json;
-    put_moving(json, context->map(), usage.sets);
-    context->reply(json.take());
-  });
+Reply balance_status(Context& context) {
+  SP_AWAIT(const BalanceInput input, measure(context));
+  Json json;
+  put_moving(json, context.map(), input.usage.sets);
+  co_return json.take();
 }
 
 // "auto": placement follows disks that come and go by itself, and nothing else does.
-void balancer_status(const ContextPtr& context) {
-  const auto answer = [context](std::string_view status) {
-    Json json;
-    context->reply(
-        json.begin_object().put_boolean("auto", false).put("status", status).end_object().take());
+Reply balancer_status(Context& context) {
+  const auto answer = [](std::string_view status) {
+    return fmt::format(R"({{"auto":false,"status":"{}"}})", status);
   };
-  if (!map::stop_moves(context->map(), 0).empty()) return answer("commiting");
-  context->count_usage([context, answer](const Usage& usage) {
-    if (!usage.missing.empty()) return answer("blocked");
-    context->reports([context, answer, usage](Context::Reports reports) {
-      if (!reports.ok()) return context->fail(reports.error());
-      const auto plan =
-          map::plan_balance(context->map(), request_of(context->map(), usage, *reports, ""));
-      answer(plan.sets.empty() ? "nothing to do" : "ready");
-    });
-  });
+  if (!map::stop_moves(context.map(), 0).empty()) co_return answer("commiting");
+  BalanceInput input;
+  SP_AWAIT_VALUE(input.usage, context.count_usage());
+  if (!input.usage.missing.empty()) co_return answer("blocked");
+  SP_AWAIT(input.reports, context.reports());
+  co_return answer(new_balance_plan(context.map(), input).sets.empty() ? "nothing to do" : "ready");
 }
 
 // A plan is made whenever somebody asks, so there is nothing to start.
-void balancer_command(const ContextPtr& context) {
-  Fields fields(context->json());
-  fields.require("cmd");
-  const std::string command = fields.text("cmd").value_or("");
-  if (command != "start" && command != "stop" && command != "commit")
-    fields.fault("cmd must be start, stop or commit");
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  if (command == "commit") return apply_plan(context, "", {});
-  if (command == "stop") return reply_moved(context, map::stop_moves(context->map(), 0));
-  context->reply_ok();
+Reply balancer_command(Context& context, VolumeBalancerStatus request) {
+  if (request.command == "commit") return apply_new_plan(context, "");
+  if (request.command == "stop") return retarget(context, map::stop_moves(context.map(), 0));
+  return context.ok();
 }
 
-void relocator_status(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply relocator_status(Context& context) {
+  const map::Map& map = context.map();
   const std::set<GroupId> moving = groups_moving(map);
   const auto volumes = std::count_if(map.volumes.begin(), map.volumes.end(), [&](const auto& row) {
     return moving.contains(row.second.group) && is_shown(map, row.first);
@@ -241,111 +178,110 @@ void relocator_status(const ContextPtr& context) {
   Json json;
   json.begin_object().put("status", "on");
   json.put_number("volumesToRelocate", static_cast<uint64_t>(volumes)).end_object();
-  context->reply(json.take());
+  return json.take();
 }
 
 // What each disk has and will have: once all that is under way has arrived, or by a plan of now.
-void reply_disks(const ContextPtr& context, bool by_plan, VolumeId volume) {
-  measure(context, [context, by_plan, volume](const Usage& usage, const auto& reports) {
-    const map::Map& map = context->map();
-    Sets sets;
-    if (by_plan) sets = map::plan_balance(map, request_of(map, usage, reports, "")).sets;
-    Json json;
-    put_disk_targets(json, map, reports, usage, sets, volume);
-    context->reply(json.take());
-  });
+Reply reply_disks(Context& context, bool by_plan, VolumeId volume) {
+  SP_AWAIT(const BalanceInput input, measure(context));
+  const Sets sets = by_plan ? new_balance_plan(context.map(), input).sets : Sets();
+  Json json;
+  put_disk_targets(json, context.map(), input.reports, input.usage, sets, volume);
+  co_return json.take();
 }
 
-void reply_disks_of(const ContextPtr& context, bool by_plan, bool snapshot) {
-  const std::string& name = context->argument(0);
-  const auto found = snapshot ? context->snapshot(name) : context->volume(name);
-  if (!found.ok()) return context->fail(found.error());
-  reply_disks(context, by_plan, (*found)->id);
+Reply reply_disks_of(Context& context, bool by_plan, bool snapshot) {
+  const std::string& name = context.argument(0);
+  SP_TRY(const map::Volume* found, snapshot ? context.snapshot(name) : context.volume(name));
+  return reply_disks(context, by_plan, found->id);
 }
 
-void reply_sets_of(const ContextPtr& context, bool snapshot) {
-  const std::string& name = context->argument(0);
-  const auto found = snapshot ? context->snapshot(name) : context->volume(name);
-  if (!found.ok()) return context->fail(found.error());
-  measure(context, [context, id = (*found)->id](const Usage& usage, const auto& reports) {
-    const map::Map& map = context->map();
-    const auto volume = map.volumes.find(id);
-    if (volume == map.volumes.end())
-      return context->fail(names::does_not_exist, "it was deleted meanwhile");
-    Json json;
-    put_balanced_volume(json.begin_object(), map, volume->second,
-                        map::plan_balance(map, request_of(map, usage, reports, "")).sets, true);
-    context->reply(json.end_object().take());
-  });
+Reply reply_sets_of(Context& context, bool snapshot) {
+  const std::string& name = context.argument(0);
+  SP_CO_TRY(const map::Volume* found, snapshot ? context.snapshot(name) : context.volume(name));
+  const VolumeId id = found->id;
+  SP_AWAIT(const BalanceInput input, measure(context));
+  const map::Map& map = context.map();
+  const auto volume = map.volumes.find(id);
+  if (volume == map.volumes.end()) co_return Error(Code::not_found, "it was deleted meanwhile");
+  Json json;
+  put_balanced_volume(json.begin_object(), map, volume->second, new_balance_plan(map, input).sets,
+                      true);
+  co_return json.end_object().take();
 }
 
-void balancer_volumes(const ContextPtr& context) {
-  measure(context, [context](const Usage& usage, const auto& reports) {
-    const map::Map& map = context->map();
-    const Sets sets = map::plan_balance(map, request_of(map, usage, reports, "")).sets;
-    Json json;
-    json.begin_array();
-    for (const auto& [id, volume] : map.volumes) {
-      if (!is_shown(map, id)) continue;
-      put_balanced_volume(json.begin_object(), map, volume, sets, false);
-      json.end_object();
-    }
-    context->reply(json.end_array().take());
-  });
+Reply balancer_volumes(Context& context) {
+  SP_AWAIT(const BalanceInput input, measure(context));
+  const map::Map& map = context.map();
+  const Sets sets = new_balance_plan(map, input).sets;
+  Json json;
+  json.begin_array();
+  for (const auto& [id, volume] : map.volumes) {
+    if (!is_shown(map, id)) continue;
+    put_balanced_volume(json.begin_object(), map, volume, sets, false);
+    json.end_object();
+  }
+  co_return json.end_array().take();
 }
 
-void balancer_disks(const ContextPtr& context) { reply_disks(context, true, 0); }
-void balancer_volume_disks(const ContextPtr& context) { reply_disks_of(context, true, false); }
-void balancer_snapshot_disks(const ContextPtr& context) { reply_disks_of(context, true, true); }
-void balancer_volume_sets(const ContextPtr& context) { reply_sets_of(context, false); }
-void balancer_snapshot_sets(const ContextPtr& context) { reply_sets_of(context, true); }
-void relocator_disks(const ContextPtr& context) { reply_disks(context, false, 0); }
-void relocator_volume_disks(const ContextPtr& context) { reply_disks_of(context, false, false); }
-void relocator_snapshot_disks(const ContextPtr& context) { reply_disks_of(context, false, true); }
+Reply balancer_disks(Context& context) { return reply_disks(context, true, 0); }
+Reply balancer_volume_disks(Context& context) { return reply_disks_of(context, true, false); }
+Reply balancer_snapshot_disks(Context& context) { return reply_disks_of(context, true, true); }
+Reply balancer_volume_sets(Context& context) { return reply_sets_of(context, false); }
+Reply balancer_snapshot_sets(Context& context) { return reply_sets_of(context, true); }
+Reply relocator_disks(Context& context) { return reply_disks(context, false, 0); }
+Reply relocator_volume_disks(Context& context) { return reply_disks_of(context, false, false); }
+Reply relocator_snapshot_disks(Context& context) { return reply_disks_of(context, false, true); }
 
 }  // namespace
 
 CallRows balance_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpBalancePlan", balance_plan, "Calculate a balancing plan, but move nothing.",
-       needs(Role::viewer)},
-      {"POST", "SpBalanceApply", balance_apply,
-       "Calculate a plan for the template in the argument \"template\", and apply it.",
-       needs(Role::operator_)},
-      {"POST", "SpBalanceCancel", balance_cancel, "Cancel the balancing.", needs(Role::operator_)},
-      {"GET", "SpBalanceStatus", balance_status, "Report the copies that are being moved.",
-       needs(Role::viewer)},
-      {"GET", "VolumeBalancerStatus", balancer_status,
-       "Report whether a new balancing plan would move anything.", needs(Role::viewer)},
-      {"POST", "VolumeBalancerStatus", balancer_command,
-       "Apply a new balancing plan, or cancel the balancing.", needs(Role::operator_)},
-      {"GET", "VolumeBalancerVolumesStatus", balancer_volumes,
-       "List the volumes, and report for each whether a new balancing plan would move its copies.",
-       needs(Role::viewer)},
-      {"GET", "VolumeBalancerDisksList", balancer_disks,
-       "Report what each disk holds, and what it would hold after a new balancing plan.",
-       needs(Role::viewer)},
-      {"GET", "VolumeBalancerVolumeDisks/{volume}", balancer_volume_disks,
-       "Like VolumeBalancerDisksList, for one volume.", needs(Role::viewer)},
-      {"GET", "VolumeBalancerSnapshotDisks/{snapshot}", balancer_snapshot_disks,
-       "Like VolumeBalancerDisksList, for one snapshot.", needs(Role::viewer)},
-      {"GET", "VolumeBalancerVolumeDiskSets/{volume}", balancer_volume_sets,
-       "List the current disk sets of a volume (the groups of disks that hold its copies), and its "
-       "disk sets after a new balancing plan.",
-       needs(Role::viewer)},
-      {"GET", "VolumeBalancerSnapshotDiskSets/{snapshot}", balancer_snapshot_sets,
-       "Like VolumeBalancerVolumeDiskSets, for a snapshot.", needs(Role::viewer)},
-      {"GET", "VolumeRelocatorStatus", relocator_status,
-       "Report how many volumes have copies that are being moved.", needs(Role::viewer)},
-      {"GET", "VolumeRelocatorDisksList", relocator_disks,
-       "Report what each disk holds, and what it will hold when all moving copies have arrived.",
-       needs(Role::viewer)},
-      {"GET", "VolumeRelocatorVolumeDisks/{volume}", relocator_volume_disks,
-       "Like VolumeRelocatorDisksList, for one volume.", needs(Role::viewer)},
-      {"GET", "VolumeRelocatorSnapshotDisks/{snapshot}", relocator_snapshot_disks,
-       "Like VolumeRelocatorDisksList, for one snapshot.", needs(Role::viewer)},
-  };
-  return rows;
+  return {
+      balance_plan,
+      balance_apply,
+      balance_cancel,
+      {{"GET", "SpBalanceStatus", "Report the copies that are being moved.", needs(Role::viewer)},
+       balance_status},
+      {{"GET", "VolumeBalancerStatus", "Report whether a new balancing plan would move anything.",
+        needs(Role::viewer)},
+       balancer_status},
+      balancer_command,
+      {{"GET", "VolumeBalancerVolumesStatus",
+        "List the volumes, and report for each whether a new balancing plan would move its copies.",
+        needs(Role::viewer)},
+       balancer_volumes},
+      {{"GET", "VolumeBalancerDisksList",
+        "Report what each disk holds, and what it would hold after a new balancing plan.",
+        needs(Role::viewer)},
+       balancer_disks},
+      {{"GET", "VolumeBalancerVolumeDisks/{volume}",
+        "Like VolumeBalancerDisksList, for one volume.", needs(Role::viewer)},
+       balancer_volume_disks},
+      {{"GET", "VolumeBalancerSnapshotDisks/{snapshot}",
+        "Like VolumeBalancerDisksList, for one snapshot.", needs(Role::viewer)},
+       balancer_snapshot_disks},
+      {{"GET", "VolumeBalancerVolumeDiskSets/{volume}",
+        "List the current disk sets of a volume (the groups of disks that hold its copies), and "
+        "its "
+        "disk sets after a new balancing plan.",
+        needs(Role::viewer)},
+       balancer_volume_sets},
+      {{"GET", "VolumeBalancerSnapshotDiskSets/{snapshot}",
+        "Like VolumeBalancerVolumeDiskSets, for a snapshot.", needs(Role::viewer)},
+       balancer_snapshot_sets},
+      {{"GET", "VolumeRelocatorStatus", "Report how many volumes have copies that are being moved.",
+        needs(Role::viewer)},
+       relocator_status},
+      {{"GET", "VolumeRelocatorDisksList",
+        "Report what each disk holds, and what it will hold when all moving copies have arrived.",
+        needs(Role::viewer)},
+       relocator_disks},
+      {{"GET", "VolumeRelocatorVolumeDisks/{volume}",
+        "Like VolumeRelocatorDisksList, for one volume.", needs(Role::viewer)},
+       relocator_volume_disks},
+      {{"GET", "VolumeRelocatorSnapshotDisks/{snapshot}",
+        "Like VolumeRelocatorDisksList, for one snapshot.", needs(Role::viewer)},
+       relocator_snapshot_disks}};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

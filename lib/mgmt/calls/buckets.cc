@@ -1,116 +1,89 @@
 // Calls of the key-value store.
+#include "api/calls/buckets.h"
+
 #include <fmt/format.h>
 
-#include "api/fields.h"
-#include "mgmt/calls.h"
+#include "mgmt/requests/context.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
 constexpr size_t key_bytes_max = 1023;
 
-const map::KeyValueBucket* bucket_argument(Context& context) {
-  const auto at = context.map().buckets.find(context.argument(0));
-  if (at != context.map().buckets.end()) return &at->second;
-  context.fail(names::does_not_exist,
-               fmt::format("bucket '{}' does not exist", context.argument(0).substr(0, 200)));
-  return nullptr;
+Result<const map::KeyValueBucket*> find_bucket(const map::Map& map, const std::string& name) {
+  const auto at = map.buckets.find(name);
+  if (at != map.buckets.end()) return &at->second;
+  return Error(Code::not_found, fmt::format("bucket '{}' does not exist", name.substr(0, 200)));
 }
 
-void buckets_list(const ContextPtr& context) {
+Reply buckets_list(Context& context) {
   Json json;
   json.begin_object().key("buckets").begin_object();
-  for (const auto& [name, bucket] : context->map().buckets) json.put_number(name, bucket.version);
-  json.end_object().end_object();
-  context->reply(json.take());
+  for (const auto& [name, bucket] : context.map().buckets) json.put_number(name, bucket.version);
+  return json.end_object().end_object().take();
 }
 
-void bucket_list(const ContextPtr& context) {
-  const auto* bucket = bucket_argument(*context);
-  if (bucket == nullptr) return;
-  Json json;
-  json.begin_object()
-      .put("name", bucket->name)
-      .put_number("version", bucket->version)
-      .key("pairs")
-      .begin_object();
-  for (const auto& [key, value] : bucket->pairs) json.put(key, value);
-  json.end_object().end_object();
-  context->reply(json.take());
+Reply bucket_list(Context& context, BucketList request) {
+  SP_TRY(const auto* bucket, find_bucket(context.map(), request.bucket));
+  return encode(Bucket{bucket->name, bucket->version, bucket->pairs});
 }
 
-void bucket_get(const ContextPtr& context) {
-  const auto* bucket = bucket_argument(*context);
-  if (bucket == nullptr) return;
-  const std::string& key = context->argument(1);
+Reply bucket_get(Context& context) {
+  SP_TRY(const auto* bucket, find_bucket(context.map(), context.argument(0)));
+  const std::string& key = context.argument(1);
   const auto pair = bucket->pairs.find(key);
-  if (pair == bucket->pairs.end())
-    return context->fail(names::does_not_exist, fmt::format("bucket '{}' has no key '{}'",
-                                                            bucket->name, key.substr(0, 200)));
-  Json json;
-  json.begin_object().put("name", bucket->name).put_number("version", bucket->version);
-  json.key("pairs").begin_object().put(key, pair->second).end_object().end_object();
-  context->reply(json.take());
+  if (pair != bucket->pairs.end()) return encode(Bucket{bucket->name, bucket->version, {*pair}});
+  return Error(Code::not_found,
+               fmt::format("bucket '{}' has no key '{}'", bucket->name, key.substr(0, 200)));
 }
 
-void bucket_create(const ContextPtr& context) {
-  const std::string& name = context->argument(0);
-  if (const std::string why = check_name(NameKind::bucket, name); !why.empty())
-    return context->fail(names::invalid_param, why);
-  context->command(map::CreateBucket{name}, [context](uint64_t) { context->reply_ok(); });
+Reply bucket_create(Context& context, BucketCreate request) {
+  if (const std::string why = check_name(NameKind::bucket, request.bucket); !why.empty())
+    return Error(Code::invalid, why);
+  return context.commit(map::CreateBucket{request.bucket});
 }
 
-void bucket_delete(const ContextPtr& context) {
-  const auto* bucket = bucket_argument(*context);
-  if (bucket == nullptr) return;
-  context->command(map::DeleteBucket{bucket->name}, [context](uint64_t) { context->reply_ok(); });
+Reply bucket_delete(Context& context, BucketDelete request) {
+  SP_CHECK(find_bucket(context.map(), request.bucket));
+  return context.commit(map::DeleteBucket{request.bucket});
 }
 
-void bucket_set(const ContextPtr& context) {
-  const auto* bucket = bucket_argument(*context);
-  if (bucket == nullptr) return;
-  map::SetBucket set;
-  set.name = bucket->name;
-  Fields fields(context->json());
-  set.run_if_version_is = fields.number("runIfVersionIs", 0, INT64_MAX);
-  fields.require("set");
+Reply bucket_set(Context& context, BucketSet request, Fields& faults) {
+  SP_CHECK(find_bucket(context.map(), request.bucket));
+  map::SetBucket set{request.bucket, request.run_if_version_is, {}};
+  const Value& pairs = request.set.received;
+  if (!pairs.is_null() && pairs.object() == nullptr) faults.wrong("set", "an object of texts");
   size_t bytes = 0;
-  if (const Value* pairs = fields.find("set")) {
-    if (pairs->object() == nullptr) fields.fault("set must be an object of texts");
-    for (const auto& [key, value] : pairs->members()) {
-      const std::string* text = value.text();
-      if (key.empty() || key.size() > key_bytes_max)
-        fields.fault(fmt::format("a key must have 1 to {} bytes", key_bytes_max));
-      else if (text == nullptr)
-        fields.fault(fmt::format("set.{} must be a text", key.substr(0, 64)));
-      else
-        set.set.emplace(key, *text), bytes += key.size() + text->size() + 16;
-    }
+  for (const auto& [key, value] : pairs.members()) {
+    const std::string* text = value.text();
+    if (key.empty() || key.size() > key_bytes_max)
+      faults.fault(fmt::format("a key must have 1 to {} bytes", key_bytes_max));
+    else if (text == nullptr)
+      faults.fault(fmt::format("set.{} must be a text", key.substr(0, 64)));
+    else
+      set.set.emplace(key, *text), bytes += key.size() + text->size() + 16;
   }
   // One change is one entry of the log.
   if (bytes + 1024 > limits::raft_command_bytes_max)
-    fields.fault(fmt::format("set: {} bytes in one request, at most {}", bytes,
+    faults.fault(fmt::format("set: {} bytes in one request, at most {}", bytes,
                              limits::raft_command_bytes_max - 1024));
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  if (!context->careful()) context->name_stale(names::other_version);
-  context->command(set, [context](uint64_t) { context->reply_ok(); });
+  SP_CHECK(faults.finish());
+  if (!context.careful()) context.name_stale(names::other_version);
+  return context.commit(set);
 }
 
 }  // namespace
 
 CallRows bucket_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "KV", buckets_list, "List the buckets and their versions.", needs(Role::viewer)},
-      {"GET", "KV/List/{bucket}", bucket_list, "List all keys and values in a bucket.",
-       needs(Role::viewer)},
-      {"GET", "KV/Get/{bucket}/{key...}", bucket_get, "Return one key and its value.",
-       needs(Role::viewer)},
-      {"POST", "KV/Create/{bucket}", bucket_create, "Create a bucket.", needs(Role::volumes)},
-      {"POST", "KV/Delete/{bucket}", bucket_delete, "Delete a bucket.", needs(Role::volumes)},
-      {"POST", "KV/Set/{bucket}", bucket_set, "Set keys in a bucket.", needs(Role::volumes)},
-  };
-  return rows;
+  return {
+      {{"GET", "KV", "List the buckets and their versions.", needs(Role::viewer)}, buckets_list},
+      {{"GET", "KV/Get/{bucket}/{key...}", "Return one key and its value.", needs(Role::viewer)},
+       bucket_get},
+      bucket_list,
+      bucket_create,
+      bucket_delete,
+      bucket_set};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -1,43 +1,35 @@
 // Calls about the hosts that are no nodes (sp-host(8)). No private key passes through them.
 #include <fmt/format.h>
 
-#include "api/fields.h"
+#include "api/calls/security.h"
 #include "cluster/map/departure_rules.h"
-#include "cluster/wire/trust_list.h"
-#include "mgmt/calls.h"
-#include "mgmt/calls/nodes.h"
-#include "mgmt/in_use.h"
+#include "mgmt/calls/node_key_calls.h"
+#include "mgmt/planning/security_points.h"
+#include "mgmt/requests/context.h"
+#include "mgmt/requests/in_use.h"
 #include "mgmt/system/peers.h"
+#include "platform/crypto/keys.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-const map::ClientHost* client_host_of(const map::Map& map, const std::string& given) {
-  for (const auto& [id, row] : map.client_hosts) {
+// By number or name.
+Result<const map::ClientHost*> client_host_named(const map::Map& map, const std::string& given) {
+  for (const auto& [id, row] : map.client_hosts)
     if (row.name == given || std::to_string(id) == given) return &row;
-  }
-  return nullptr;
-}
-
-// By number or name; null: the request has failed.
-const map::ClientHost* client_host_named(Context& context, const std::string& given) {
-  const map::ClientHost* const row = client_host_of(context.map(), given);
-  if (row == nullptr)
-    context.fail(names::does_not_exist,
-                 fmt::format("host '{}' does not exist; see 'sp-host list'", given));
-  return row;
+  return Error(Code::not_found, fmt::format("host '{}' does not exist; see 'sp-host list'", given));
 }
 
 // For changes of its key.
-const map::ClientHost* own_client_host_named(Context& context, const std::string& given) {
-  const map::ClientHost* const row = client_host_named(context, given);
-  if (row == nullptr || row->home == 0) return row;
-  context.fail(names::refused,
+Result<const map::ClientHost*> own_client_host_named(const map::Map& map,
+                                                     const std::string& given) {
+  SP_TRY(const map::ClientHost* row, client_host_named(map, given));
+  if (row->home == 0) return row;
+  return Error(Code::refused,
                fmt::format("'{}' is a guest, and uses the key that it has in member '{}'; change "
                            "the key there",
-                           given, member_name(context.map(), row->home)));
-  return nullptr;
+                           given, member_name(map, row->home)));
 }
 
 void put_client_host(Json& json, const map::Map& map, const map::ClientHost& row,
@@ -62,112 +54,67 @@ std::map<ClientId, uint64_t> attachments_by_client(const map::Map& map) {
   return counts;
 }
 
-void client_hosts_list(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply client_hosts_list(Context& context) {
+  const map::Map& map = context.map();
   std::map<ClientId, uint64_t> attached = attachments_by_client(map);
   Json json;
   json.begin_array();
   for (const auto& [id, row] : map.client_hosts) put_client_host(json, map, row, attached[id]);
-  context->reply(json.end_array().take());
+  return json.end_array().take();
 }
 
-void client_host_describe(const ContextPtr& context) {
-  const map::ClientHost* const row = client_host_named(*context, context->argument(0));
-  if (row == nullptr) return;
+Reply client_host_describe(Context& context) {
+  SP_TRY(const map::ClientHost* row, client_host_named(context.map(), context.argument(0)));
   Json json;
-  put_client_host(json, context->map(), *row, attachments_by_client(context->map())[row->id]);
-  context->reply(json.take());
+  put_client_host(json, context.map(), *row, attachments_by_client(context.map())[row->id]);
+  return json.take();
 }
 
-// The part of a ticket that is not secret.
-void reply_host_ticket(const ContextPtr& context, const std::string& name, int64_t until_ms) {
-  const map::ClientHost* const row = client_host_named(*context, name);
-  if (row == nullptr) return;
-  Json json;
-  json.begin_object().put_boolean("ok", true).put_number("id", row->id).put("name", row->name);
-  json.put_number("validUntil", static_cast<uint64_t>(until_ms / 1000));
-  context->reply(json.put("trust", wire::TrustList::of(context->map()).text()).end_object().take());
+Reply invite_host(Context& context, map::Command command, std::string name, int64_t until_ms) {
+  SP_AWAIT_CHECK(context.propose(std::move(command)));
+  SP_CO_TRY(const map::ClientHost* row, client_host_named(context.map(), name));
+  co_return invitation_json(context.map(), row->id, row->name, until_ms);
 }
 
-void client_host_add(const ContextPtr& context) {
-  Fields fields(context->json());
-  fields.require("name");
-  fields.require("publicKey");
-  const auto number = fields.number("id", map::host_number_first, map::host_number_last);
-  const map::AddHost add{static_cast<NodeId>(number.value_or(0)), fields.text("name").value_or(""),
-                         fields.text("publicKey").value_or(""), ticket_end_ms(*context, fields)};
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  if (const Status keys = check_keys_of_nodes(context->map()); !keys.ok())
-    return context->fail(keys.error());
-  context->command(add, [context, name = add.name, until_ms = add.until_ms](uint64_t) {
-    reply_host_ticket(context, name, until_ms);
-  });
+Reply client_host_add(Context& context, SpHostAdd request) {
+  SP_CHECK(check_keys_of_nodes(context.map()));
+  const map::AddHost add{request.id, request.name, request.public_key,
+                         ticket_end_ms(context, request.valid_s)};
+  return invite_host(context, add, add.name, add.until_ms);
 }
 
-void client_host_invite(const ContextPtr& context) {
-  const map::ClientHost* const row = own_client_host_named(*context, context->argument(0));
-  if (row == nullptr) return;
-  Fields fields(context->json());
-  fields.require("publicKey");
-  const map::InviteNode invite{row->id, fields.text("publicKey").value_or(""), std::nullopt,
-                               ticket_end_ms(*context, fields)};
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->command(invite, [context, name = row->name, until_ms = invite.until_ms](uint64_t) {
-    reply_host_ticket(context, name, until_ms);
-  });
+Reply client_host_invite(Context& context, SpHostInvite request, Fields& faults) {
+  SP_TRY(const map::ClientHost* row, own_client_host_named(context.map(), request.host));
+  SP_CHECK(faults.finish());
+  const map::InviteNode invite{row->id, request.public_key, std::nullopt,
+                               ticket_end_ms(context, request.valid_s)};
+  return invite_host(context, invite, row->name, invite.until_ms);
 }
 
-void client_host_rotate_key(const ContextPtr& context) {
-  const map::ClientHost* const row = own_client_host_named(*context, context->argument(0));
-  if (row == nullptr) return;
-  if (const Status status = Fields(context->json()).finish(); !status.ok())
-    return context->fail(status.error());
-  context->command(map::RotateKey{row->id}, [context, id = row->id](uint64_t) {
-    context->reply(fmt::format(R"({{"ok":true,"id":{}}})", id));
-  });
+Reply client_host_rotate_key(Context& context) {
+  SP_TRY(const map::ClientHost* row, own_client_host_named(context.map(), context.argument(0)));
+  return rotate_key_of(context, row->id);
 }
 
-void client_host_remove(const ContextPtr& context) {
-  const map::ClientHost* const row = client_host_named(*context, context->argument(0));
-  if (row == nullptr) return;
-  Fields fields(context->json());
-  const bool force = fields.boolean("force").value_or(false);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->command_and_confirm(map::RemoveHost{row->id, force});
+Reply client_host_remove(Context& context, SpHostRemove request, Fields& faults) {
+  SP_TRY(const map::ClientHost* row, client_host_named(context.map(), request.host));
+  SP_CHECK(faults.finish());
+  return context.commit_and_confirm(map::RemoveHost{row->id, request.force});
 }
 
 }  // namespace
 
-Status check_keys_of_nodes(const map::Map& map) {
-  if (map.cluster.feature_level < map::level_of_client_hosts) return {};  // the leader refuses
-  for (const auto& [id, node] : map.nodes) {
-    const auto row = map.node_keys.find(id);
-    const bool has_key = row != map.node_keys.end() && !row->second.key.empty();
-    if (!node.up || (has_key && row->second.keyless.empty())) continue;
-    return Error(Code::refused,
-                 fmt::format("a host needs node keys on all nodes, and {} has none; "
-                             "see 'sp-node keys'",
-                             has_key ? row->second.keyless : fmt::format("node {}", id)));
-  }
-  return {};
-}
-
 CallRows client_host_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpHostsList", client_hosts_list, "List the hosts that are no nodes.",
-       needs(Role::viewer)},
-      {"GET", "SpHostDescribe/{host}", client_host_describe, "Show one host that is no node.",
-       needs(Role::viewer)},
-      {"POST", "SpHostAdd", client_host_add, "Add a host that is no node, with a temporary key.",
-       needs(Role::admin)},
-      {"POST", "SpHostInvite/{host}", client_host_invite,
-       "Admit the holder of a temporary key as this host.", needs(Role::admin)},
-      {"POST", "SpHostRotateKey/{host}", client_host_rotate_key, "Tell a host to replace its key.",
-       needs(Role::admin)},
-      {"POST", "SpHostRemove/{host}", client_host_remove, "Remove a host, and shut it out.",
-       needs(Role::admin)},
-  };
-  return rows;
+  return {
+      {{"GET", "SpHostsList", "List the hosts that are no nodes.", needs(Role::viewer)},
+       client_hosts_list},
+      {{"GET", "SpHostDescribe/{host}", "Show one host that is no node.", needs(Role::viewer)},
+       client_host_describe},
+      client_host_add,
+      client_host_invite,
+      {{"POST", "SpHostRotateKey/{host}", "Tell a host to replace its key.", needs(Role::admin)},
+       client_host_rotate_key},
+      client_host_remove};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -3,13 +3,11 @@
 
 #include <algorithm>
 
-#include "api/fields.h"
-#include "mgmt/calls.h"
-#include "mgmt/views.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/planning/views.h"
 #include "platform/base/client_id.h"
-#include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -31,54 +29,42 @@ void put_client(Json& json, const map::Map& map, ClientId client) {
   json.put_number("generation", map.index).put_number("delay", 0).end_object();
 }
 
-void clients_config_dump(const ContextPtr& context) {
+Reply clients_config_dump(Context& context) {
   Json json;
   json.begin_array();
-  for (const auto& [id, service] : context->map().services)
+  for (const auto& [id, service] : context.map().services)
     if (id.kind == ServiceKind::client)
-      put_client(json, context->map(), client_of(id.node, id.instance));
+      put_client(json, context.map(), client_of(id.node, id.instance));
   json.end_array();
-  context->reply(json.take());
+  return json.take();
 }
 
-void client_config_wait(const ContextPtr& context) {
-  const auto number = parse_number(context->argument(0), servers_client - 1);
-  if (!number.ok())
-    return context->fail(names::invalid_param, "client: " + number.error().message());
-  const auto client = static_cast<ClientId>(*number);
-  if (context->map().services.count(context->map().service_of(client)) == 0)
-    return context->fail(names::does_not_exist, fmt::format("client {} does not exist", client));
-  if (!context->may_wait()) return;
-  // The Context outlives the wait, so the map that both look at is there.
-  Context* raw = context.get();
-  context->wait([raw, client] { return config_status(raw->map(), client) != "updating"; },
-                limits::api_wait_max,
-                [raw, client](bool over) {
-                  if (!over)
-                    return raw->fail(names::timeout,
-                                     fmt::format("client {} is still at its attachments "
+Reply client_config_wait(Context& context) {
+  SP_CO_TRY(const ClientId client, client_named(context.map(), context.argument(0)));
+  SP_CO_CHECK(context.check_may_wait());
+  const auto has_finished = [&] { return config_status(context.map(), client) != "updating"; };
+  SP_AWAIT(const bool in_time, context.wait(has_finished, limits::api_wait_max));
+  if (!in_time)
+    co_return Error(Code::timed_out, fmt::format("client {} is still at its attachments "
                                                  "('sp-attach --list' says which)",
                                                  client));
-                  Json json;
-                  json.begin_array();
-                  put_client(json, raw->map(), client);
-                  raw->reply(json.end_array().take());
-                });
+  Json json;
+  put_client(json.begin_array(), context.map(), client);
+  co_return json.end_array().take();
 }
 
 }  // namespace
 
 CallRows client_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "ClientsConfigDump", clients_config_dump,
-       "Report for each client whether it has carried out all changes of its attachments.",
-       needs(Role::viewer)},
-      {"GET", "ClientConfigWait/{client}", client_config_wait,
-       "Like ClientsConfigDump for one client, but wait until that client has carried out the "
-       "changes.",
-       needs(Role::viewer, Scope::platforms)},
-  };
-  return rows;
+  return {{{"GET", "ClientsConfigDump",
+            "Report for each client whether it has carried out all changes of its attachments.",
+            needs(Role::viewer)},
+           clients_config_dump},
+          {{"GET", "ClientConfigWait/{client}",
+            "Like ClientsConfigDump for one client, but wait until that client has carried out the "
+            "changes.",
+            needs(Role::viewer, Scope::platforms), waits_for_clients},
+           client_config_wait}};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

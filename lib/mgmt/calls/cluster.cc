@@ -1,17 +1,15 @@
 // Calls about nodes, services and tasks.
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "cluster/map/target_rules.h"
-#include "mgmt/band_state.h"
-#include "mgmt/calls.h"
-#include "mgmt/erasure.h"
-#include "mgmt/target_views.h"
-#include "mgmt/views.h"
+#include "mgmt/planning/band_state.h"
+#include "mgmt/planning/erasure.h"
+#include "mgmt/planning/target_views.h"
+#include "mgmt/planning/views.h"
+#include "mgmt/requests/context.h"
 #include "platform/base/client_id.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -32,7 +30,7 @@ void put_service(Json& json, const map::Service& service, uint32_t number) {
 // service sees no quorum.
 std::string_view cluster_status(Context& context) {
   const map::Map& map = context.map();
-  if (context.host().clock.now() >= context.member().lease_until()) return "down";
+  if (!context.core().has_lease()) return "down";
   for (const auto& [id, set] : map.sets) {
     if (!state_of(map, set, 1).serves) return "waiting";
   }
@@ -41,8 +39,8 @@ std::string_view cluster_status(Context& context) {
   return "running";
 }
 
-void services_list(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply services_list(Context& context) {
+  const map::Map& map = context.map();
   const auto group = [&](Json& json, std::string_view name, ServiceKind kind, auto more) {
     json.key(name).begin_object();
     for (const auto& [id, service] : map.services) {
@@ -58,7 +56,7 @@ void services_list(const ContextPtr& context) {
     json.end_object();
   };
   Json json;
-  json.begin_object().put("clusterStatus", cluster_status(*context));
+  json.begin_object().put("clusterStatus", cluster_status(context));
   json.key("bridges").begin_object().end_object().key("iscsiTargets").begin_object();
   for (const auto& [id, service] : map.services) {
     if (map::protocol_of(service) != map::Protocol::iscsi) continue;
@@ -92,13 +90,13 @@ void services_list(const ContextPtr& context) {
     json.put_numbers("missingDisks", missing).put_numbers("pendingDisks", pending);
   });
   json.end_object();
-  context->reply(json.take());
+  return json.take();
 }
 
-void network_peers_list(const ContextPtr& context) {
+Reply network_peers_list(Context& context) {
   Json json;
   json.begin_object();
-  for (const auto& [id, node] : context->map().nodes) {
+  for (const auto& [id, node] : context.map().nodes) {
     json.key(std::to_string(id)).begin_object();
     json.put("beaconStatus", node.up ? "NODE_UP" : "NODE_DOWN")
         .put("clusterStatus", node.up ? "CNODE_UP" : "CNODE_DOWN");
@@ -112,35 +110,33 @@ void network_peers_list(const ContextPtr& context) {
         .end_object();
   }
   json.end_object();
-  context->reply(json.take());
+  return json.take();
 }
 
-void tasks_list(const ContextPtr& context) {
-  context->reports([context](Context::Reports reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    Json json;
-    json.begin_array();
-    for (const auto& service : *reports) {
-      for (const auto& task : service.report.tasks) {
-        json.begin_object().put_number("diskId", task.disk).put_number("transactionId", 0);
-        json.put_number("allObjects", task.objects_all)
-            .put_number("completedObjects", task.objects_completed);
-        json.put_number("dispatchedObjects", task.objects_in_flight).end_object();
-      }
+Reply tasks_list(Context& context) {
+  SP_AWAIT(const Reports reports, context.reports());
+  Json json;
+  json.begin_array();
+  for (const auto& service : reports) {
+    for (const auto& task : service.report.tasks) {
+      json.begin_object().put_number("diskId", task.disk).put_number("transactionId", 0);
+      json.put_number("allObjects", task.objects_all)
+          .put_number("completedObjects", task.objects_completed);
+      json.put_number("dispatchedObjects", task.objects_in_flight).end_object();
     }
-    for (const auto& [disk, task] : column_tasks(context->map(), *reports)) {
-      json.begin_object().put_number("diskId", disk).put_number("transactionId", 0);
-      json.put_number("allObjects", task.stripes_all)
-          .put_number("completedObjects", task.stripes_made);
-      json.put_number("dispatchedObjects", 0).end_object();
-    }
-    json.end_array();
-    context->reply(json.take());
-  });
+  }
+  for (const auto& [disk, task] : column_tasks(context.map(), reports)) {
+    json.begin_object().put_number("diskId", disk).put_number("transactionId", 0);
+    json.put_number("allObjects", task.stripes_all)
+        .put_number("completedObjects", task.stripes_made);
+    json.put_number("dispatchedObjects", 0).end_object();
+  }
+  json.end_array();
+  co_return json.take();
 }
 
-void fault_sets_list(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply fault_sets_list(Context& context) {
+  const map::Map& map = context.map();
   std::map<std::string, std::set<uint32_t>> sets;
   for (const auto& [id, node] : map.nodes) {
     if (!node.fault_set.empty()) sets[node.fault_set];
@@ -156,38 +152,39 @@ void fault_sets_list(const ContextPtr& context) {
   for (const auto& [name, servers] : sets)
     json.key(name).begin_object().put("name", name).put_numbers("servers", servers).end_object();
   json.end_object();
-  context->reply(json.take());
+  return json.take();
 }
 
 // All of the agreed state, as map::encode makes it: for backups (sp-state(8)).
-void state_save(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply state_save(Context& context) {
+  const map::Map& map = context.map();
   Json json;
   json.begin_object().put_number("index", map.index);
   json.put("state", to_hex(map::encode(map, true))).end_object();
-  context->reply(json.take());
+  return json.take();
 }
 
 }  // namespace
 
 CallRows cluster_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "ServicesList", services_list,
-       "List all services, and report whether the cluster is running.",
-       needs(Role::viewer, Scope::platforms)},
-      {"GET", "ServersList", services_list, "The same as ServicesList.", needs(Role::viewer)},
-      {"GET", "ServersListBlocked", services_list,
-       "The same as ServicesList, but any management service answers, even without a quorum.",
-       needs(Role::viewer), even_without_quorum},
-      {"GET", "NetworkPeersList", network_peers_list, "List the nodes.", needs(Role::viewer)},
-      {"GET", "TasksList", tasks_list, "List the recoveries in progress.", needs(Role::viewer)},
-      {"GET", "FaultSetsList", fault_sets_list,
-       "List the fault sets (failure domains) and their servers.", needs(Role::viewer)},
-      {"GET", "SpStateSave", state_save,
-       "Return the agreed state (the configuration of the cluster), for sp-state(8).",
-       needs(Role::admin)},
-  };
-  return rows;
+  return {
+      {{"GET", "ServicesList", "List all services, and report whether the cluster is running.",
+        needs(Role::viewer, Scope::platforms)},
+       services_list},
+      {{"GET", "ServersList", "The same as ServicesList.", needs(Role::viewer)}, services_list},
+      {{"GET", "ServersListBlocked",
+        "The same as ServicesList, but any management service answers, even without a quorum.",
+        needs(Role::viewer), even_without_quorum},
+       services_list},
+      {{"GET", "NetworkPeersList", "List the nodes.", needs(Role::viewer)}, network_peers_list},
+      {{"GET", "TasksList", "List the recoveries in progress.", needs(Role::viewer)}, tasks_list},
+      {{"GET", "FaultSetsList", "List the fault sets (failure domains) and their servers.",
+        needs(Role::viewer)},
+       fault_sets_list},
+      {{"GET", "SpStateSave",
+        "Return the agreed state (the configuration of the cluster), for sp-state(8).",
+        needs(Role::admin)},
+       state_save}};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -3,30 +3,33 @@
 
 #include <algorithm>
 
-#include "api/fields.h"
-#include "mgmt/calls.h"
-#include "mgmt/disk_state.h"
-#include "mgmt/down_reasons.h"
-#include "mgmt/room.h"
-#include "mgmt/space_check.h"
-#include "mgmt/views.h"
+#include "api/calls/disks.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/planning/disk_state.h"
+#include "mgmt/planning/down_reasons.h"
+#include "mgmt/planning/room.h"
+#include "mgmt/planning/views.h"
+#include "mgmt/requests/space_check.h"
 #include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
 // Drivers take the size of a disk from agCount, agAllocated and agFree, which count these.
 constexpr uint64_t allocation_unit_bytes = 512u << 20;
 
+constexpr size_t disk_description_bytes_max = 30;
+
+bool is_barred_from_description(char c) {
+  return !((c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' ||
+           c == '-' || c == ' ');
+}
+
 // The members of DiskSummaryBase; "description" holds to its form also when the map does not.
 void put_base(Json& json, const map::Disk& disk, std::string_view drained, bool up) {
-  std::string description = disk.description.substr(0, 30);
-  for (char& c : description) {
-    const bool good = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                      c == '_' || c == '-' || c == ' ';
-    if (!good) c = '_';
-  }
+  std::string description = disk.description.substr(0, disk_description_bytes_max);
+  std::ranges::replace_if(description, is_barred_from_description, '_');
   json.put_number("id", disk.id)
       .put_number("serverId", server_number(disk.server))
       .put("description", description);
@@ -77,136 +80,90 @@ void put_disk(Json& json, const map::Map& map, const map::Disk& disk,
   json.end_object();
 }
 
-// `chosen(disk)` picks the disks of the list.
-template <class Function>
-void list_disks(const ContextPtr& context, Function chosen) {
-  context->reports([context, chosen](Context::Reports reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    const auto usage = disk_usage(*reports);
-    const DiskStates states(context->map(), *reports, context->time_ms());
-    Json json;
-    json.begin_object();
-    for (const auto& [id, disk] : context->map().disks) {
-      if (!chosen(disk)) continue;
-      json.key(std::to_string(id));
-      put_disk(json, context->map(), disk, usage, states, false);
-    }
-    json.end_object();
-    context->reply(json.take());
-  });
+Reply list_disks(Context& context, std::optional<uint64_t> only_server) {
+  SP_AWAIT(const Reports reports, context.reports());
+  const auto usage = disk_usage(reports);
+  const DiskStates states(context.map(), reports, context.time_ms());
+  Json json;
+  json.begin_object();
+  for (const auto& [id, disk] : context.map().disks) {
+    if (only_server && server_number(disk.server) != *only_server) continue;
+    json.key(std::to_string(id));
+    put_disk(json, context.map(), disk, usage, states, false);
+  }
+  json.end_object();
+  co_return json.take();
 }
 
-void reply_disk(const ContextPtr& context, DiskId id) {
-  context->reports([context, id](Context::Reports reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    const auto at = context->map().disks.find(id);
-    if (at == context->map().disks.end())
-      return context->fail(names::does_not_exist, fmt::format("disk {} does not exist", id));
-    if (!context->map().disk_serves(id))
-      return context->fail(
-          names::refused,
-          fmt::format("disk {} ({} on node {}) is down: {}", id, at->second.device,
-                      at->second.server.node, why_down(context->map(), *reports, id).text));
-    Json json;
-    put_disk(json, context->map(), at->second, disk_usage(*reports),
-             DiskStates(context->map(), *reports, context->time_ms()), true);
-    context->reply(json.take());
-  });
+Reply reply_disk(Context& context, DiskId id) {
+  SP_AWAIT(const Reports reports, context.reports());
+  const auto at = context.map().disks.find(id);
+  if (at == context.map().disks.end())
+    co_return Error(Code::not_found, fmt::format("disk {} does not exist", id));
+  if (!context.map().disk_serves(id))
+    co_return Error(Code::refused,
+                    fmt::format("disk {} ({} on node {}) is down: {}", id, at->second.device,
+                                at->second.server.node, why_down(context.map(), reports, id).text));
+  Json json;
+  put_disk(json, context.map(), at->second, disk_usage(reports),
+           DiskStates(context.map(), reports, context.time_ms()), true);
+  co_return json.take();
 }
 
-const map::PlacementGroup* group_argument(Context& context) {
+Result<const map::PlacementGroup*> group_argument(Context& context) {
   const std::string& name = context.argument(0);
   const auto at = context.map().placement_groups.find(name);
   if (at != context.map().placement_groups.end()) return &at->second;
-  context.fail(names::does_not_exist,
+  return Error(Code::not_found,
                fmt::format("placement group '{}' does not exist", name.substr(0, 128)));
-  return nullptr;
 }
 
 void put_group(Json& json, const map::PlacementGroup& group) {
   json.begin_object().put("name", group.name).put_numbers("disks", group.disks).end_object();
 }
 
-}  // namespace
+Reply disks_list(Context& context) { return list_disks(context, std::nullopt); }
 
-const map::Disk* disk_argument(Context& context) {
-  const auto id = parse_number(context.argument(0), limits::disks_max - 1);
-  if (!id.ok()) {
-    context.fail(names::invalid_param, "disk: " + id.error().message());
-    return nullptr;
-  }
-  const auto at = context.map().disks.find(static_cast<DiskId>(*id));
-  if (at == context.map().disks.end()) {
-    context.fail(names::does_not_exist, fmt::format("disk {} does not exist", *id));
-    return nullptr;
-  }
-  return &at->second;
-}
-
-namespace {
-
-void disks_list(const ContextPtr& context) {
-  list_disks(context, [](const map::Disk&) { return true; });
-}
-
-void server_disks_list(const ContextPtr& context) {
-  const auto number = parse_number(context->argument(0), 32767);
-  if (!number.ok())
-    return context->fail(names::invalid_param, "server: " + number.error().message());
-  const auto& services = context->map().services;
+Reply server_disks_list(Context& context) {
+  const auto number = parse_number(context.argument(0), 32767);
+  if (!number.ok()) return Error(Code::invalid, "server: " + number.error().message());
+  const auto& services = context.map().services;
   const bool known = std::any_of(services.begin(), services.end(), [&](const auto& row) {
     return row.first.kind == ServiceKind::server && server_number(row.first) == *number;
   });
-  if (!known)
-    return context->fail(names::does_not_exist, fmt::format("server {} does not exist", *number));
-  list_disks(context, [number = *number](const map::Disk& disk) {
-    return server_number(disk.server) == number;
-  });
+  if (!known) return Error(Code::not_found, fmt::format("server {} does not exist", *number));
+  return list_disks(context, *number);
 }
 
-void disk_describe(const ContextPtr& context) {
-  const map::Disk* disk = disk_argument(*context);
-  if (disk == nullptr) return;
-  reply_disk(context, disk->id);
+Reply disk_describe(Context& context) {
+  SP_TRY(const DiskId disk, disk_named(context.map(), context.argument(0)));
+  return reply_disk(context, disk);
 }
 
-void server_disk_describe(const ContextPtr& context) {
-  const auto server = parse_number(context->argument(0), 32767);
-  const auto id = parse_number(context->argument(1), limits::disks_max - 1);
-  if (!server.ok()) return context->fail(Error(server.error()).with("server"));
-  if (!id.ok()) return context->fail(Error(id.error()).with("disk"));
-  const auto disk = context->map().disks.find(static_cast<DiskId>(*id));
-  if (disk == context->map().disks.end() || server_number(disk->second.server) != *server)
-    return context->fail(names::does_not_exist,
-                         fmt::format("server {} has no disk {}", *server, *id));
-  reply_disk(context, disk->first);
+Reply server_disk_describe(Context& context) {
+  const auto server = parse_number(context.argument(0), 32767);
+  const auto id = parse_number(context.argument(1), limits::disks_max - 1);
+  if (!server.ok()) return Error(server.error()).with("server");
+  if (!id.ok()) return Error(id.error()).with("disk");
+  const auto disk = context.map().disks.find(static_cast<DiskId>(*id));
+  if (disk == context.map().disks.end() || server_number(disk->second.server) != *server)
+    return Error(Code::not_found, fmt::format("server {} has no disk {}", *server, *id));
+  return reply_disk(context, disk->first);
 }
 
-void disk_set_description(const ContextPtr& context) {
-  const map::Disk* disk = disk_argument(*context);
-  if (disk == nullptr) return;
-  Fields fields(context->json());
-  fields.require("description");
-  const auto description = fields.text("description").value_or("");
-  const bool good =
-      description.size() <= 30 && std::all_of(description.begin(), description.end(), [](char c) {
-        return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-               c == '_' || c == '-' || c == ' ';
-      });
-  if (!good) fields.fault("description must be at most 30 letters, digits, '_', '-' and spaces");
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->command(map::DescribeDisk{disk->id, description},
-                   [context](uint64_t) { context->reply_ok(); });
+Reply disk_set_description(Context& context, DiskSetDescription request, Fields& faults) {
+  SP_TRY(const DiskId disk, disk_named(context.map(), request.disk));
+  if (request.description.size() > disk_description_bytes_max ||
+      std::ranges::any_of(request.description, is_barred_from_description))
+    faults.fault("description must be at most 30 letters, digits, '_', '-' and spaces");
+  SP_CHECK(faults.finish());
+  return context.commit(map::DescribeDisk{disk, request.description});
 }
 
-void disk_forget(const ContextPtr& context) {
-  const map::Disk* disk = disk_argument(*context);
-  if (disk == nullptr) return;
-  Fields fields(context->json());
-  SpaceCheck check{.force = read_force(fields)};
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const DiskId id = disk->id;
-  if (disk->up) return context->command_and_confirm(map::ForgetDisk{id});  // which is refused
+Reply disk_forget(Context& context, DiskForget request, Fields& faults) {
+  SP_CO_TRY(const DiskId id, disk_named(context.map(), request.disk));
+  SP_CO_CHECK(faults.finish());
+  SpaceCheck check{.force = request.force};
   check.refusal = fmt::format("the copies of disk {} cannot be made anew on the others", id);
   check.judge = [id](Forecast& forecast, const map::Map& map) {
     const auto forget = [id](map::Map& then) {
@@ -214,49 +171,39 @@ void disk_forget(const ContextPtr& context) {
     };
     return forecast.check(placed_after(map, placement_groups_with(map, id), forget));
   };
-  check_space(context, check, [context, id] { context->command_and_confirm(map::ForgetDisk{id}); });
+  // The beacons refuse to forget a disk that is up.
+  if (!context.map().disks.at(id).up) SP_AWAIT_CHECK(check_space(context, check));
+  SP_AWAIT_RETURN(context.commit_and_confirm(map::ForgetDisk{id}));
 }
 
-void placement_groups_list(const ContextPtr& context) {
+Reply placement_groups_list(Context& context) {
   Json json;
   json.begin_object();
-  for (const auto& [name, group] : context->map().placement_groups)
-    put_group(json.key(name), group);
+  for (const auto& [name, group] : context.map().placement_groups) put_group(json.key(name), group);
   json.end_object();
-  context->reply(json.take());
+  return json.take();
 }
 
-void placement_group_describe(const ContextPtr& context) {
-  const map::PlacementGroup* group = group_argument(*context);
-  if (group == nullptr) return;
+Reply placement_group_describe(Context& context) {
+  SP_TRY(const map::PlacementGroup* group, group_argument(context));
   Json json;
   put_group(json, *group);
-  context->reply(json.take());
+  return json.take();
 }
 
-void placement_group_update(const ContextPtr& context) {
-  map::UpdatePlacementGroup update;
-  update.name = context->argument(0);
-  Fields fields(context->json());
-  if (const std::string why = check_name(NameKind::placement_group, update.name); !why.empty())
-    fields.fault(why);
-  update.rename = fields.name("rename", NameKind::placement_group);
-  update.add = fields.ids("addDisks", limits::disks_max - 1).value_or(std::vector<uint16_t>());
-  update.remove = fields.ids("rmDisks", limits::disks_max - 1).value_or(std::vector<uint16_t>());
+Reply placement_group_update(Context& context, PlacementGroupUpdate request, Fields& faults) {
+  const map::UpdatePlacementGroup update{request.group, request.rename, request.add,
+                                         request.remove};
   for (const DiskId disk : update.add) {
-    if (context->map().disks.count(disk) == 0)
-      fields.missing(fmt::format("addDisks: disk {} does not exist", disk));
+    if (context.map().disks.count(disk) == 0)
+      faults.missing(fmt::format("addDisks: disk {} does not exist", disk));
     if (std::binary_search(update.remove.begin(), update.remove.end(), disk))
-      fields.fault(fmt::format("disk {} is both added and removed", disk));
+      faults.fault(fmt::format("disk {} is both added and removed", disk));
   }
-  SpaceCheck check{.force = read_force(fields)};
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const auto propose = [context, update] {
-    context->command(update, [context](uint64_t) { context->reply_ok(); });
-  };
-  if (update.add.empty() && update.remove.empty()) return propose();
+  SP_CO_CHECK(faults.finish());
+  SpaceCheck check{.force = request.force};
   check.refusal = fmt::format("placement group '{}' cannot be changed", update.name);
-  check.judge = [update](Forecast& forecast, const map::Map& map) {
+  check.judge = [&update](Forecast& forecast, const map::Map& map) {
     const Rearrangement change = placed_after(map, {update.name}, [&](map::Map& then) {
       std::set<DiskId>& disks = then.placement_groups[update.name].disks;
       for (const DiskId disk : update.remove) disks.erase(disk);
@@ -265,40 +212,38 @@ void placement_group_update(const ContextPtr& context) {
     });
     return update.remove.empty() ? forecast.check_relief(change) : forecast.check(change);
   };
-  check_space(context, check, propose);
+  if (!update.add.empty() || !update.remove.empty()) SP_AWAIT_CHECK(check_space(context, check));
+  SP_AWAIT_RETURN(context.commit(update));
 }
 
-void placement_group_delete(const ContextPtr& context) {
-  const map::PlacementGroup* group = group_argument(*context);
-  if (group == nullptr) return;
-  context->command(map::DeletePlacementGroup{group->name},
-                   [context](uint64_t) { context->reply_ok(); });
+Reply placement_group_delete(Context& context) {
+  SP_TRY(const map::PlacementGroup* group, group_argument(context));
+  return context.commit(map::DeletePlacementGroup{group->name});
 }
 
 }  // namespace
 
 CallRows disk_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "DisksList", disks_list, "List the disks.", needs(Role::viewer, Scope::platforms)},
-      {"GET", "ServerDisksList/{server}", server_disks_list, "List the disks of one server.",
-       needs(Role::viewer)},
-      {"GET", "DiskDescribe/{disk}", disk_describe, "Describe one disk.", needs(Role::viewer)},
-      {"GET", "ServerDiskDescribe/{server}/{disk}", server_disk_describe,
-       "The same as DiskDescribe.", needs(Role::viewer)},
-      {"POST", "DiskSetDescription/{disk}", disk_set_description, "Set the description of a disk.",
-       needs(Role::operator_)},
-      {"POST", "DiskForget/{disk}", disk_forget, "Remove a disk from the cluster permanently.",
-       needs(Role::operator_)},
-      {"GET", "PlacementGroupsList", placement_groups_list,
-       "List the placement groups, which are named sets of disks.", needs(Role::viewer)},
-      {"GET", "PlacementGroupDescribe/{group}", placement_group_describe,
-       "Describe one placement group.", needs(Role::viewer)},
-      {"POST", "PlacementGroupUpdate/{group}", placement_group_update,
-       "Change a placement group, or create it if it does not exist.", needs(Role::operator_)},
-      {"POST", "PlacementGroupDelete/{group}", placement_group_delete, "Delete a placement group.",
-       needs(Role::operator_)},
-  };
-  return rows;
+  return {
+      {{"GET", "DisksList", "List the disks.", needs(Role::viewer, Scope::platforms)}, disks_list},
+      {{"GET", "ServerDisksList/{server}", "List the disks of one server.", needs(Role::viewer)},
+       server_disks_list},
+      {{"GET", "DiskDescribe/{disk}", "Describe one disk.", needs(Role::viewer)}, disk_describe},
+      {{"GET", "ServerDiskDescribe/{server}/{disk}", "The same as DiskDescribe.",
+        needs(Role::viewer)},
+       server_disk_describe},
+      disk_set_description,
+      disk_forget,
+      {{"GET", "PlacementGroupsList", "List the placement groups, which are named sets of disks.",
+        needs(Role::viewer)},
+       placement_groups_list},
+      {{"GET", "PlacementGroupDescribe/{group}", "Describe one placement group.",
+        needs(Role::viewer)},
+       placement_group_describe},
+      placement_group_update,
+      {{"POST", "PlacementGroupDelete/{group}", "Delete a placement group.",
+        needs(Role::operator_)},
+       placement_group_delete}};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -1,53 +1,28 @@
 // Calls about disks whose copies go to others while they serve.
 #include <fmt/format.h>
 
-#include "api/fields.h"
-#include "cluster/map/balance.h"
+#include "api/calls/disks.h"
 #include "cluster/map/group_placement.h"
-#include "mgmt/calls/drain.h"
-#include "mgmt/space_check.h"
-#include "mgmt/status/planned_warnings.h"
-#include "platform/base/units.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/planning/balance_view.h"
+#include "mgmt/planning/planned_warnings.h"
+#include "mgmt/requests/space_check.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-// The disk that the path names, or 0: the request has failed.
-DiskId drained_disk(Context& context, bool* force = nullptr) {
-  Fields fields(context.json());
-  if (force != nullptr) *force = read_force(fields);
-  if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error()), 0;
-  const auto id = parse_number(context.argument(0), limits::disks_max - 1);
-  if (!id.ok()) return context.fail(names::invalid_param, "disk: " + id.error().message()), 0;
-  if (context.map().disks.contains(static_cast<DiskId>(*id))) return static_cast<DiskId>(*id);
-  return context.fail(names::does_not_exist, fmt::format("disk {} does not exist", *id)), 0;
-}
-
-void set_drain(const ContextPtr& context, DiskId disk, map::Drain drain) {
+Reply set_drain(Context& context, DiskId disk, map::Drain drain) {
   map::CareForDisk command;
   command.disk = disk;
   command.drain = drain;
-  command.now_ms = context->time_ms();
-  context->command(command, [context](uint64_t) { context->reply_ok(); });
+  command.now_ms = context.time_ms();
+  return context.commit(command);
 }
 
-}  // namespace
-
-map::DiskFill fill_of(const std::vector<member::ServiceReport>& reports, DiskId disk) {
-  for (const auto& service : reports)
-    for (const auto& row : service.report.disks)
-      if (row.disk == disk)
-        return {row.blocks_used * limits::block_bytes, row.blocks_total * limits::block_bytes};
-  return {};
-}
-
-namespace {
-
-void disk_soft_eject(const ContextPtr& context) {
-  SpaceCheck check{.needs_all = true};
-  const DiskId disk = drained_disk(*context, &check.force);
-  if (disk == 0) return;
+Reply disk_soft_eject(Context& context, DiskSoftEject request) {
+  SP_CO_TRY(const DiskId disk, disk_named(context.map(), request.disk));
+  SpaceCheck check{.force = request.force, .needs_all = true};
   check.refusal = fmt::format("disk {} cannot be drained", disk);
   check.judge = [disk](Forecast& forecast, const map::Map& map) {
     const auto drain = [disk](map::Map& then) {
@@ -55,12 +30,14 @@ void disk_soft_eject(const ContextPtr& context) {
     };
     return forecast.check(placed_after(map, placement_groups_with(map, disk), drain));
   };
-  check_space(context, check, [context, disk] { set_drain(context, disk, map::Drain::on); });
+  SP_AWAIT_CHECK(check_space(context, check));
+  SP_AWAIT_RETURN(set_drain(context, disk, map::Drain::on));
 }
 
-void disk_soft_eject_pause(const ContextPtr& context) {
-  if (const DiskId disk = drained_disk(*context); disk != 0)
-    set_drain(context, disk, map::Drain::paused);
+Reply disk_soft_eject_pause(Context& context) {
+  SP_CHECK(check_no_members(context));
+  SP_TRY(const DiskId disk, disk_named(context.map(), context.argument(0)));
+  return set_drain(context, disk, map::Drain::paused);
 }
 
 // Unlike placed_after(), this leaves on the disk the copies that have not moved yet, as the beacons
@@ -87,17 +64,15 @@ Rearrangement placed_after_cancel(map::Map then, DiskId disk) {
 
 // The disk gets its share of each template again, like a disk that is added. Drivers expect that a
 // cancel is never refused.
-void disk_soft_eject_cancel(const ContextPtr& context) {
-  SpaceCheck check;
-  const DiskId disk = drained_disk(*context, &check.force);
-  if (disk == 0) return;
-  const auto cancel = [context, disk] { set_drain(context, disk, map::Drain::off); };
-  if (!context->careful()) return cancel();
+Reply disk_soft_eject_cancel(Context& context, DiskSoftEjectCancel request) {
+  SP_CO_TRY(const DiskId disk, disk_named(context.map(), request.disk));
+  SpaceCheck check{.force = request.force};
   check.refusal = fmt::format("the drain of disk {} cannot be cancelled", disk);
   check.judge = [disk](Forecast& forecast, const map::Map& map) {
     return forecast.check_relief(placed_after_cancel(map, disk));
   };
-  check_space(context, check, cancel);
+  if (context.careful()) SP_AWAIT_CHECK(check_space(context, check));
+  SP_AWAIT_RETURN(set_drain(context, disk, map::Drain::off));
 }
 
 // Whether missing copies are being made in a template that may have had them on this disk.
@@ -116,41 +91,36 @@ bool rebuilds_beside(const map::Map& map, DiskId disk) {
   });
 }
 
-void disks_draining(const ContextPtr& context) {
-  context->reports([context](Context::Reports reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    const map::Map& map = context->map();
-    Json json;
-    json.begin_array();
-    for (const auto& [id, care] : map.disk_care) {
-      if (care.drain == map::Drain::off) continue;
-      const Draining left = draining(map, id, fill_of(*reports, id).used);
-      json.begin_object().put_number("id", id);
-      json.put("softEject", care.drain == map::Drain::on ? "on" : "paused");
-      json.put_boolean("empty", left.empty()).put_number("setsLeft", left.sets);
-      json.put_number("bytesLeft", left.bytes).put_number("secondsLeft", left.seconds);
-      json.put_number("columnsLeft", left.columns);
-      json.put_number("setsWithoutPlace", left.stuck).put_boolean("healed", care.healed_ms != 0);
-      json.put_boolean("rebuilding", rebuilds_beside(map, id)).end_object();
-    }
-    context->reply(json.end_array().take());
-  });
+Reply disks_draining(Context& context) {
+  SP_AWAIT(const Reports reports, context.reports());
+  const map::Map& map = context.map();
+  Json json;
+  json.begin_array();
+  for (const auto& [id, care] : map.disk_care) {
+    if (care.drain == map::Drain::off) continue;
+    const Draining left = draining(map, id, fill_of(reports, id).used);
+    json.begin_object().put_number("id", id);
+    json.put("softEject", care.drain == map::Drain::on ? "on" : "paused");
+    json.put_boolean("empty", left.empty()).put_number("setsLeft", left.sets);
+    json.put_number("bytesLeft", left.bytes).put_number("secondsLeft", left.seconds);
+    json.put_number("columnsLeft", left.columns);
+    json.put_number("setsWithoutPlace", left.stuck).put_boolean("healed", care.healed_ms != 0);
+    json.put_boolean("rebuilding", rebuilds_beside(map, id)).end_object();
+  }
+  co_return json.end_array().take();
 }
 
 }  // namespace
 
 CallRows drain_calls() {
-  static constexpr Call rows[] = {
-      {"POST", "DiskSoftEject/{disk}", disk_soft_eject,
-       "Drain a disk: move its copies to other disks.", needs(Role::operator_)},
-      {"POST", "DiskSoftEjectPause/{disk}", disk_soft_eject_pause, "Pause the drain of a disk.",
-       needs(Role::operator_)},
-      {"POST", "DiskSoftEjectCancel/{disk}", disk_soft_eject_cancel,
-       "Cancel the drain of a disk, and use the disk again.", needs(Role::operator_)},
-      {"GET", "SpDisksDraining", disks_draining,
-       "Report the progress of the disks that are being drained.", needs(Role::viewer)},
-  };
-  return rows;
+  return {
+      disk_soft_eject,
+      {{"POST", "DiskSoftEjectPause/{disk}", "Pause the drain of a disk.", needs(Role::operator_)},
+       disk_soft_eject_pause},
+      disk_soft_eject_cancel,
+      {{"GET", "SpDisksDraining", "Report the progress of the disks that are being drained.",
+        needs(Role::viewer)},
+       disks_draining}};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

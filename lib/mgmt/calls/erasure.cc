@@ -1,22 +1,18 @@
 // The call that turns erasure coding of a template on, pauses it, and undoes it.
 #include <fmt/format.h>
 
-#include "api/fields.h"
+#include "api/calls/templates.h"
 #include "cluster/map/band_rules.h"
-#include "mgmt/calls.h"
-#include "mgmt/erasure.h"
-#include "mgmt/space_check.h"
-#include "platform/base/units.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/planning/erasure.h"
+#include "mgmt/requests/space_check.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-constexpr uint64_t erasure_after_ms_max = uint64_t{3650} * 24 * 3600 * 1000;
-constexpr uint64_t erasure_rate_min = 64u << 10, erasure_rate_max = uint64_t{1} << 40;
-
-void undo_erasure(const ContextPtr& context, const map::SetCoding& command, bool force) {
-  const auto judge = [group = command.group](Forecast& forecast, const map::Map&) -> Status {
+SpaceCheck check_of_undoing(GroupId group, bool force) {
+  const auto judge = [group](Forecast& forecast, const map::Map&) -> Status {
     const auto figures = forecast.codings().find(group);
     if (figures == forecast.codings().end()) return {};
     if (figures->second.known) return forecast.check_undoing(group);
@@ -24,55 +20,34 @@ void undo_erasure(const ContextPtr& context, const map::SetCoding& command, bool
                  "it is not known whether three copies would fit: not all disk sets have said how "
                  "much of them is coded; see sp-status");
   };
-  check_space(context, {"three copies of what is coded would not fit", judge, force},
-              [context, command] { context->command_and_confirm(command); });
+  return {"three copies of what is coded would not fit", judge, force};
 }
 
-void template_erasure(const ContextPtr& context) {
-  context->in_turn([context] {
-    const map::Map& map = context->map();
-    const auto row = map.templates.find(context->argument(0));
-    if (row == map.templates.end())
-      return context->fail(names::does_not_exist, fmt::format("template '{}' does not exist",
-                                                              context->argument(0).substr(0, 200)));
-    Fields fields(context->json());
-    const std::string scheme = fields.choice("scheme", {"2+2", "4+2", "8+2", "none"});
-    const auto after_ms = fields.number("afterMs", 0, INT64_MAX);
-    if (after_ms && *after_ms > erasure_after_ms_max)
-      fields.fault("the age at which data are coded (afterMs) is ten years at the most");
-    const auto rate = fields.number("rate", 0, INT64_MAX);
-    if (rate && *rate != 0 && (*rate < erasure_rate_min || *rate > erasure_rate_max))
-      fields.fault(fmt::format("rate is in bytes a second: {} to {}, or 0 to pause",
-                               format_size(erasure_rate_min), format_size(erasure_rate_max)));
-    const bool force = read_force(fields);
-    const map::Coding* const coding = map::coding_of(map, row->second.group);
-    if (!fields.has("scheme") && coding == nullptr)
-      fields.fault(fmt::format("template '{}' is not coded: name a scheme", row->first));
-    if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-    if (coding == nullptr && scheme == "none") return context->reply_ok();
+Reply template_erasure(Context& context, SpTemplateErasure request, Fields& faults) {
+  SP_AWAIT_DONE(context.take_turn());
+  SP_CO_TRY(const map::Template* row, template_named(context, request.name));
+  const std::string& scheme = request.scheme;
+  const map::Coding* const coding = map::coding_of(context.map(), row->group);
+  if (!faults.has("scheme") && coding == nullptr)
+    faults.fault(fmt::format("template '{}' is not coded: name a scheme", row->name));
+  SP_CO_CHECK(faults.finish());
+  if (coding == nullptr && scheme == "none") co_return context.ok();
 
-    map::SetCoding command{row->second.group};
-    const bool codes = coding != nullptr && coding->ending == 0;
-    if (coding != nullptr)
-      command = {coding->group, codes ? coding->data : uint8_t{0}, coding->after_ms,
-                 coding->bytes_per_second};
-    if (!scheme.empty())
-      command.data = scheme == "none" ? 0 : static_cast<uint8_t>(scheme[0] - '0');
-    command.after_ms = after_ms.value_or(command.after_ms);
-    command.bytes_per_second = rate.value_or(command.bytes_per_second);
-    if (codes && command.data == 0) return undo_erasure(context, command, force);
-    context->command_and_confirm(command);
-  });
+  map::SetCoding command{row->group};
+  const bool codes = coding != nullptr && coding->ending == 0;
+  if (coding != nullptr)
+    command = {coding->group, codes ? coding->data : uint8_t{0}, coding->after_ms,
+               coding->bytes_per_second};
+  if (!scheme.empty()) command.data = scheme == "none" ? 0 : static_cast<uint8_t>(scheme[0] - '0');
+  command.after_ms = request.after_ms.value_or(command.after_ms);
+  command.bytes_per_second = request.rate.value_or(command.bytes_per_second);
+  if (codes && command.data == 0)
+    SP_AWAIT_CHECK(check_space(context, check_of_undoing(command.group, request.force)));
+  SP_AWAIT_RETURN(context.commit_and_confirm(command));
 }
 
 }  // namespace
 
-CallRows erasure_calls() {
-  static constexpr Call rows[] = {
-      {"POST", "SpTemplateErasure/{template}", template_erasure,
-       "Set the erasure coding of a template; see sp-erasure(7).", needs(Role::operator_)},
-  };
-  return rows;
-}
+CallRows erasure_calls() { return {template_erasure}; }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

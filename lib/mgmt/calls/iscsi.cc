@@ -3,18 +3,18 @@
 #include <set>
 #include <sstream>
 
-#include "api/fields.h"
+#include "api/calls/targets.h"
 #include "cluster/map/network.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls.h"
-#include "mgmt/target_views.h"
+#include "mgmt/planning/target_views.h"
+#include "mgmt/requests/context.h"
 #include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-constexpr uint32_t no_controller = 65535, controller_id_max = 4095;
+constexpr uint32_t no_controller = 65535;
 
 uint64_t port_in(const std::string& address) {
   const auto port = parse_number(address.substr(address.rfind(':') + 1), UINT16_MAX);
@@ -59,11 +59,7 @@ void put_portal_group(Json& json, const map::Map& map, const std::string& group)
 }
 
 // The iSCSI services that a query asks for: those that are known or expected, of them those named.
-Result<std::set<ClientId>> controllers_asked(Context& context) {
-  Fields fields(context.json());
-  const auto ids = fields.ids("controllerIds", controller_id_max);
-  fields.ignore("msecsTimeout");  // reports are there already
-  SP_CHECK(fields.finish());
+std::set<ClientId> controllers_asked(const Context& context, const std::vector<uint16_t>& ids) {
   std::set<ClientId> all;
   for (const auto& [id, service] : context.map().services)
     if (map::protocol_of(service) == map::Protocol::iscsi)
@@ -71,7 +67,7 @@ Result<std::set<ClientId>> controllers_asked(Context& context) {
   for (const auto& [address, portal] : context.map().portals)
     if (protocol_at(portal.home) == map::Protocol::iscsi) all.insert(portal.home);
   std::erase_if(all, [&](ClientId client) {
-    return ids && !ids->empty() && std::ranges::count(*ids, controller_id(client)) == 0;
+    return !ids.empty() && std::ranges::count(ids, controller_id(client)) == 0;
   });
   return all;
 }
@@ -119,8 +115,8 @@ void put_controller(Json& json, const map::Map& map, ClientId client) {
   json.end_array().end_object();
 }
 
-void iscsi_config(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply iscsi_config(Context& context) {
+  const map::Map& map = context.map();
   Json json;
   json.begin_object().key("iscsi").begin_object().put("baseName", map::base_name(map));
   put_initiators(json, map);
@@ -137,51 +133,43 @@ void iscsi_config(const ContextPtr& context) {
                     row.owner == 0 ? no_controller : controller_id(row.owner));
     json.end_object();
   }
-  context->reply(json.end_object().end_object().end_object().take());
+  return json.end_object().end_object().end_object().take();
 }
 
-void iscsi_sessions(const ContextPtr& context) {
-  context->reports([context](Context::Reports reports) {
-    const auto asked = controllers_asked(*context);
-    if (!asked.ok()) return context->fail(asked.error());
-    if (!reports.ok()) return context->fail(reports.error());
-    const TargetReports targets(context->map(), *reports);
-    Json json;
-    json.begin_object().key("sessions").begin_array();
-    for (const auto& [service, report] : targets.all()) {
-      if (!asked->contains(service)) continue;
-      for (const wire::TargetSession& session : report->news.target.sessions) {
-        json.begin_object().put_number("controllerId", controller_id(service));
-        put_iscsi_session(json, context->map(), session);
-        json.end_object();
-      }
+Reply iscsi_sessions(Context& context, IscsiSessionsInfo request) {
+  SP_AWAIT(const Reports reports, context.reports());
+  const auto asked = controllers_asked(context, request.controller_ids);
+  const TargetReports targets(context.map(), reports);
+  Json json;
+  json.begin_object().key("sessions").begin_array();
+  for (const auto& [service, report] : targets.all()) {
+    if (!asked.contains(service)) continue;
+    for (const wire::TargetSession& session : report->news.target.sessions) {
+      json.begin_object().put_number("controllerId", controller_id(service));
+      put_iscsi_session(json, context.map(), session);
+      json.end_object();
     }
-    context->reply(json.end_array().end_object().take());
-  });
+  }
+  co_return json.end_array().end_object().take();
 }
 
-void iscsi_interfaces(const ContextPtr& context) {
-  const auto asked = controllers_asked(*context);
-  if (!asked.ok()) return context->fail(asked.error());
+Reply iscsi_interfaces(Context& context, IscsiInterfacesInfo request) {
   Json json;
   json.begin_object().key("controllers").begin_array();
-  for (const ClientId client : *asked) put_controller(json, context->map(), client);
-  context->reply(json.end_array().end_object().take());
+  for (const ClientId client : controllers_asked(context, request.controller_ids))
+    put_controller(json, context.map(), client);
+  return json.end_array().end_object().take();
 }
 
 }  // namespace
 
 CallRows iscsi_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "iSCSIConfig", iscsi_config,
-       "Return the base name, the initiators, the portal groups and the targets.",
-       needs(Role::viewer)},
-      {"GET", "iSCSISessionsInfo", iscsi_sessions,
-       "List the iSCSI sessions, as the services have reported them.", needs(Role::viewer)},
-      {"GET", "iSCSInterfacesInfo", iscsi_interfaces,
-       "List the iSCSI services and the portals that each one holds.", needs(Role::viewer)},
-  };
-  return rows;
+  return {{{"GET", "iSCSIConfig",
+            "Return the base name, the initiators, the portal groups and the targets.",
+            needs(Role::viewer)},
+           iscsi_config},
+          iscsi_sessions,
+          iscsi_interfaces};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -8,19 +8,17 @@
 
 #include <algorithm>
 
-#include "api/fields.h"
-#include "api/target_words.h"
+#include "api/calls/targets.h"
 #include "cluster/map/network.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls.h"
-#include "mgmt/sealing.h"
-#include "mgmt/target_steps.h"
+#include "mgmt/calls/target_steps.h"
+#include "mgmt/planning/sealing.h"
+#include "mgmt/requests/context.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-constexpr size_t iscsi_commands_max = 1024;
 constexpr map::Protocol by_iscsi = map::Protocol::iscsi;
 
 // The members of all commands; each has some of them.
@@ -207,15 +205,14 @@ Result<IscsiWords> read_iscsi_words(const IscsiCommand& command, const Value& ob
                    text("net"),
                    text("ip"),
                    number("port", UINT16_MAX),
-                   number("controller", 4095)};
+                   number("controller", iscsi_controller_id_max)};
   SP_CHECK(fields.finish());
   return words;
 }
 
 // Clients send all the commands that an element does not have as null.
-Status read_iscsi_command(Context& context, const Value& element, Steps& steps,
-                          std::vector<VolumeId>& exported) {
-  const std::string place = fmt::format("command {}", steps.list.size());
+Status read_iscsi_command(Context& context, const Value& element, TargetChange& change) {
+  const std::string place = fmt::format("command {}", change.steps.size());
   Fields fields(element);
   std::vector<const IscsiCommand*> given;
   for (const IscsiCommand& command : iscsi_commands)
@@ -228,36 +225,21 @@ Status read_iscsi_command(Context& context, const Value& element, Steps& steps,
   if (!words.ok()) return std::move(words).error().with(what);
   if (command.decide == create_export || command.decide == delete_target)
     if (const auto key = export_key_named(context, words->volume); key.ok())
-      exported.push_back(*key);
-  steps.list.push_back({what, [decide = command.decide, words = *words](Context& turn) {
-                          return decide(turn, words);
-                        }});
+      change.volumes.push_back(*key);
+  change.steps.push_back(
+      {[&command, words = *words](Context& turn) { return command.decide(turn, words); }, what});
   return {};
 }
 
-void iscsi_config_change(const ContextPtr& context) {
-  Fields fields(context->json());
-  const Value* const list = fields.find("commands");
-  if (list == nullptr || list->array() == nullptr || list->array()->size() > iscsi_commands_max)
-    fields.fault(fmt::format("commands must be a list of at most {}", iscsi_commands_max));
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  Steps steps;
-  std::vector<VolumeId> exported;
-  for (const Value& element : context->json()["commands"].elements())
-    if (const Status read = read_iscsi_command(*context, element, steps, exported); !read.ok())
-      return context->fail(read.error());
-  run_steps(context, std::move(steps), std::move(exported),
-            [context](const TargetReports&) { context->reply_ok(); });
+Reply iscsi_config_change(Context& context, IscsiConfigChange request) {
+  TargetChange change;
+  for (const Value& element : request.commands.received.elements())
+    SP_CHECK(read_iscsi_command(context, element, change));
+  return commit_target_change(context, std::move(change));
 }
 
 }  // namespace
 
-CallRows iscsi_change_calls() {
-  static constexpr Call rows[] = {
-      {"POST", "iSCSIConfig", iscsi_config_change, "Change the iSCSI configuration.",
-       needs(Role::volumes)},
-  };
-  return rows;
-}
+CallRows iscsi_change_calls() { return {iscsi_config_change}; }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

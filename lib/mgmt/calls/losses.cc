@@ -1,27 +1,18 @@
 // Calls by which an administrator gives up what was on a disk that is gone for good (map/loss.h).
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <iterator>
 
-#include "api/fields.h"
+#include "api/calls/disks.h"
 #include "cluster/map/band_rules.h"
 #include "cluster/map/striping.h"
-#include "mgmt/calls.h"
-#include "mgmt/views.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/planning/views.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
 constexpr size_t ranges_listed_max = 10'000;
-
-const map::Disk* disk_of(Context& context, uint64_t number) {
-  const auto at = context.map().disks.find(static_cast<DiskId>(number));
-  if (number < limits::disks_max && at != context.map().disks.end()) return &at->second;
-  context.fail(names::does_not_exist, fmt::format("disk {} does not exist", number));
-  return nullptr;
-}
 
 // Those that have their only copy there, and those whose coded blocks could not be computed any
 // more.
@@ -107,72 +98,54 @@ void put_ranges(Json& json, const map::Map& map, const std::set<SetId>& sets) {
   json.end_array();
 }
 
-void accept(const ContextPtr& context, DiskId disk, GroupId group, DiskId keep) {
-  context->command_and_confirm(map::AcceptLoss{disk, group, context->time_ms(), keep});
-}
-
-void disk_losses(const ContextPtr& context) {
-  const map::Disk* const disk = disk_argument(*context);
-  if (disk == nullptr) return;
+Reply disk_losses(Context& context) {
+  SP_TRY(const DiskId disk, disk_named(context.map(), context.argument(0)));
   Json json;
-  put_ranges(json, context->map(), sets_lost_with(context->map(), disk->id));
-  context->reply(json.take());
+  put_ranges(json, context.map(), sets_lost_with(context.map(), disk));
+  return json.take();
 }
 
-void disk_shared_losses(const ContextPtr& context) {
-  const map::Disk* const disk = disk_argument(*context);
-  if (disk == nullptr) return;
-  const SharedLoss loss = loss_shared_with(context->map(), disk->id);
+Reply disk_shared_losses(Context& context) {
+  SP_TRY(const DiskId disk, disk_named(context.map(), context.argument(0)));
+  const SharedLoss loss = loss_shared_with(context.map(), disk);
   Json json;
   json.begin_object().put_numbers("disks", loss.disks).key("ranges");
-  put_ranges(json, context->map(), loss.sets);
-  context->reply(json.end_object().take());
+  put_ranges(json, context.map(), loss.sets);
+  return json.end_object().take();
 }
 
-void disk_ignore(const ContextPtr& context) {
-  const map::Disk* const disk = disk_argument(*context);
-  if (disk == nullptr) return;
-  Fields fields(context->json());
-  const auto keep = fields.number("keepDisk", 1, limits::disks_max - 1).value_or(0);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  accept(context, disk->id, 0, static_cast<DiskId>(keep));
+Reply disk_ignore(Context& context, DiskIgnore request, Fields& faults) {
+  SP_TRY(const DiskId disk, disk_named(context.map(), request.disk));
+  SP_CHECK(faults.finish());
+  return context.commit_and_confirm(map::AcceptLoss{disk, 0, context.time_ms(), request.keep_disk});
 }
 
-void volume_abandon_disk(const ContextPtr& context) {
-  auto volume = context->volume(context->argument(0));
+Reply volume_abandon_disk(Context& context, VolumeAbandonDisk request, Fields& faults) {
+  auto volume = context.volume(request.volume);
   if (!volume.ok()) {
-    auto snapshot = context->snapshot(context->argument(0));
-    if (!snapshot.ok()) return context->fail(volume.error());
+    auto snapshot = context.snapshot(request.volume);
+    if (!snapshot.ok()) return volume.error();
     volume = std::move(snapshot);
   }
-  const GroupId group = (*volume)->group;
-  Fields fields(context->json());
-  fields.require("diskId");
-  const auto number = fields.number("diskId", 1, limits::disks_max - 1).value_or(0);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const map::Disk* const disk = disk_of(*context, number);
-  if (disk != nullptr) accept(context, disk->id, group, 0);
+  SP_CHECK(faults.finish());
+  SP_TRY(const DiskId disk, disk_named(context.map(), std::to_string(request.disk)));
+  return context.commit_and_confirm(map::AcceptLoss{disk, (*volume)->group, context.time_ms(), 0});
 }
 
 }  // namespace
 
 CallRows loss_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "DiskLosses/{disk}", disk_losses,
-       "List the ranges of volumes and snapshots for which this disk has the only complete copy.",
-       needs(Role::viewer)},
-      {"GET", "SpDiskSharedLosses/{disk}", disk_shared_losses,
-       "List the further ranges that are lost if other disks that are down are given up too.",
-       needs(Role::viewer)},
-      {"POST", "DiskIgnore/{disk}", disk_ignore,
-       "Accept the loss of all data for which this disk has the only complete copy.",
-       needs(Role::admin)},
-      {"POST", "VolumeAbandonDisk/{volume}", volume_abandon_disk,
-       "Like DiskIgnore, but only for the volumes and snapshots that share disk sets with this "
-       "volume.",
-       needs(Role::admin)},
-  };
-  return rows;
+  return {
+      {{"GET", "DiskLosses/{disk}",
+        "List the ranges of volumes and snapshots for which this disk has the only complete copy.",
+        needs(Role::viewer)},
+       disk_losses},
+      {{"GET", "SpDiskSharedLosses/{disk}",
+        "List the further ranges that are lost if other disks that are down are given up too.",
+        needs(Role::viewer)},
+       disk_shared_losses},
+      disk_ignore,
+      volume_abandon_disk};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

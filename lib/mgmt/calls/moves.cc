@@ -2,15 +2,17 @@
 // on, while they are in use (map/move.h).
 #include <fmt/format.h>
 
-#include "api/fields.h"
+#include "api/calls/lists.h"
+#include "api/calls/volumes.h"
 #include "cluster/map/departure_rules.h"
-#include "mgmt/calls.h"
-#include "mgmt/moving.h"
-#include "mgmt/policy.h"
-#include "mgmt/space_check.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/planning/policy.h"
+#include "mgmt/requests/context.h"
+#include "mgmt/requests/moving.h"
 #include "mgmt/system/departing.h"
+#include "mgmt/system/move_progress.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -41,100 +43,60 @@ void put_move(Json& json, const map::Map& map, const map::Move& move, const std:
   json.put("waitsFor", waits).end_object();
 }
 
-// The volume that the path names, with what the request says of it; null: the request has failed.
-const map::Volume* named_volume(Context& context, Fields& fields) {
-  if (const Status status = fields.finish(); !status.ok())
-    return context.fail(status.error()), nullptr;
-  const auto found = context.volume(context.argument(0));
-  if (found.ok()) return *found;
-  context.fail(found.error());
-  return nullptr;
-}
-
-void volumes_moving(const ContextPtr& context) {
+Reply volumes_moving(Context& context, SpVolumesMoving) {
   Json json;
   json.begin_array();
-  for (const auto& [id, move] : context->map().moves)
-    put_move(json, context->map(), move, context->move_waits_for(id));
-  put_departures(json, *context);
-  context->reply(json.end_array().take());
+  for (const auto& [id, move] : context.map().moves)
+    put_move(json, context.map(), move, context.core().shared<MoveProgress>().waits_for(id));
+  put_departures(json, context);
+  return json.end_array().take();
 }
 
-void move_to_member(const ContextPtr& context) {
-  Fields fields(context->json());
-  const std::string to = fields.text("to").value_or("");
-  DepartureWish wish{.template_name = fields.name("template", NameKind::template_).value_or(""),
-                     .pace = LimitsWish(fields).on({}),
-                     .is_dry_run = fields.boolean("dryRun").value_or(false),
-                     .allows_weaker = fields.boolean("allowWeaker").value_or(false),
-                     .merges = fields.boolean("merge").value_or(false)};
-  const map::Volume* const volume = named_volume(*context, fields);
-  const map::SystemMember* const member = volume != nullptr ? named_member(*context, to) : nullptr;
-  if (member == nullptr) return;
-  wish.volume = volume->id;
-  wish.to = member->id;
-  begin_departure(context, wish);
-}
-
-void volume_move(const ContextPtr& context) {
-  if (!context->json()["to"].is_null()) return move_to_member(context);
-  Fields fields(context->json());
-  map::MoveVolume move{.started_ms = context->time_ms()};
-  if (const auto* row = choose_template(fields, context->map(), Policy(fields)))
-    move.template_name = row->name;
-  move.pace = LimitsWish(fields).on({});
-  const bool force = read_force(fields);
-  const map::Volume* const volume = named_volume(*context, fields);
-  if (volume == nullptr) return;
+Reply volume_move(Context& context, SpVolumeMove request, Fields& faults) {
+  map::MoveVolume move{.pace = request.pace.on({}), .started_ms = context.time_ms()};
+  if (!faults.has("to"))
+    move.template_name = wanted_template(faults, context.map(), request.placement, nullptr, "");
+  SP_CHECK(faults.finish());
+  SP_TRY(const map::Volume* const volume, context.volume(request.volume));
   move.volume = volume->id;
-  begin_move(context, move, force);
+  if (!request.to) return begin_move(context, move, request.force);
+  SP_TRY(const map::SystemMember* const member, named_member(context, *request.to));
+  return begin_departure(context, {.volume = volume->id,
+                                   .to = member->id,
+                                   .template_name = request.placement.template_name,
+                                   .pace = move.pace,
+                                   .is_dry_run = request.options.dry_run,
+                                   .allows_weaker = request.options.allow_weaker,
+                                   .merges = request.options.merge});
 }
 
-void volume_move_cancel(const ContextPtr& context) {
-  Fields fields(context->json());
-  const auto snapshot = context->snapshot(context->argument(0));
-  const bool is_departing =
-      snapshot.ok() && map::departure_of(context->map(), (*snapshot)->id) != nullptr;
-  const map::Volume* const volume = is_departing ? *snapshot : named_volume(*context, fields);
-  if (volume == nullptr) return;
-  if (const map::Departure* const departure = map::departure_of(context->map(), volume->id))
-    return context->command_and_confirm(map::CancelDeparture{departure->id});
-  context->command_and_confirm(map::CancelMove{volume->id});
-}
-
-// Without a name: on nothing.
-void volume_rebase(const ContextPtr& context) {
-  Fields fields(context->json());
-  const std::string parent = fields.text("parentName").value_or("");
-  map::MoveVolume move{.started_ms = context->time_ms()};
-  move.pace = LimitsWish(fields).on({});
-  const bool force = read_force(fields);
-  const map::Volume* const volume = named_volume(*context, fields);
-  if (volume == nullptr) return;
-  move.volume = volume->id;
-  move.template_name = volume->template_name;
-  if (!parent.empty()) {
-    const auto snapshot = context->snapshot(parent);
-    if (!snapshot.ok()) return context->fail(snapshot.error());
-    move.parent = (*snapshot)->id;
+Reply volume_move_cancel(Context& context, SpVolumeMoveCancel request) {
+  auto found = context.snapshot(request.volume);
+  if (!found.ok() || map::departure_of(context.map(), (*found)->id) == nullptr) {
+    SP_CHECK(check_no_members(context));
+    found = context.volume(request.volume);
   }
-  begin_move(context, move, force);
+  SP_TRY(const map::Volume* const volume, found);
+  if (const map::Departure* const departure = map::departure_of(context.map(), volume->id))
+    return context.commit_and_confirm(map::CancelDeparture{departure->id});
+  return context.commit_and_confirm(map::CancelMove{volume->id});
+}
+
+Reply volume_rebase(Context& context, VolumeRebase request) {
+  SP_TRY(const map::Volume* const volume, context.volume(request.volume));
+  map::MoveVolume move{.volume = volume->id,
+                       .template_name = volume->template_name,
+                       .pace = request.pace.on({}),
+                       .started_ms = context.time_ms()};
+  if (!request.parent.empty()) {
+    SP_TRY(const map::Volume* const parent, context.snapshot(request.parent));
+    move.parent = parent->id;
+  }
+  return begin_move(context, move, request.force);
 }
 
 }  // namespace
 
-CallRows move_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpVolumesMoving", volumes_moving, "List the moves in progress.",
-       needs(Role::viewer)},
-      {"POST", "SpVolumeMove/{volume}", volume_move,
-       "Move a volume to another template, or to another member.", needs(Role::volumes)},
-      {"POST", "SpVolumeMoveCancel/{volume}", volume_move_cancel, "Cancel a move.",
-       needs(Role::volumes)},
-      {"POST", "VolumeRebase/{volume}", volume_rebase,
-       "Move a volume so that it is based on another snapshot, or on none.", needs(Role::volumes)},
-  };
-  return rows;
-}
+CallRows move_calls() { return {volumes_moving, volume_move, volume_move_cancel, volume_rebase}; }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -1,12 +1,12 @@
 // Calls about the networks between the nodes.
 #include <fmt/format.h>
 
-#include "api/fields.h"
+#include "api/calls/nodes.h"
 #include "cluster/map/node_addresses.h"
-#include "mgmt/calls/nodes.h"
+#include "mgmt/calls/arguments.h"
 #include "mgmt/status/network_matrix.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -38,83 +38,68 @@ void put_way(Json& json, const map::Map& map, NodeId node, const NetworkMatrix::
 }
 
 // `only`: the ways of this node; 0: each way once.
-void reply_networks(const ContextPtr& context, NodeId only) {
-  context->reports([context, only](const Context::Reports& reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    const map::Map& map = context->map();
-    const NetworkMatrix matrix(map, *reports);
-    Json json;
-    json.begin_object().put_number("networks", map::network_count(map));
-    json.key("nodes").begin_array();
-    for (const auto& [id, node] : map.nodes) put_node_addresses(json, node, matrix.news_of(id));
-    json.end_array().key("ways").begin_array();
-    for (const auto& [key, way] : matrix.ways()) {
-      if (only == 0 || only == key.low || only == key.high)
-        put_way(json, map, only == 0 ? key.low : only, key, way);
-    }
-    context->reply(json.end_array().end_object().take());
-  });
+Reply reply_networks(Context& context, NodeId only) {
+  SP_AWAIT(const Reports reports, context.reports());
+  const map::Map& map = context.map();
+  const NetworkMatrix matrix(map, reports);
+  Json json;
+  json.begin_object().put_number("networks", map::network_count(map));
+  json.key("nodes").begin_array();
+  for (const auto& [id, node] : map.nodes) put_node_addresses(json, node, matrix.news_of(id));
+  json.end_array().key("ways").begin_array();
+  for (const auto& [key, way] : matrix.ways()) {
+    if (only == 0 || only == key.low || only == key.high)
+      put_way(json, map, only == 0 ? key.low : only, key, way);
+  }
+  co_return json.end_array().end_object().take();
 }
 
-void networks_list(const ContextPtr& context) { reply_networks(context, 0); }
+Reply networks_list(Context& context) { return reply_networks(context, 0); }
 
-void node_networks(const ContextPtr& context) {
-  if (const map::Node* const node = node_named(*context, context->argument(0)))
-    reply_networks(context, node->id);
+Reply node_networks(Context& context) {
+  SP_TRY(const map::Node* node, node_named(context.map(), context.argument(0)));
+  return reply_networks(context, node->id);
 }
 
-void network_drain(const ContextPtr& context) {
-  Fields fields(context->json());
-  fields.require("network");
-  map::DrainNetwork drain;
-  drain.network =
-      static_cast<uint32_t>(fields.number("network", 1, limits::networks_max).value_or(1));
-  drain.drained = !fields.boolean("end").value_or(false);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  if (!drain.drained) return context->command_and_confirm(drain);
-  context->reports([context, drain](const Context::Reports& reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    const NetworkMatrix matrix(context->map(), *reports);
-    for (const auto& [key, way] : matrix.ways()) {
-      if (key.network + 1U != drain.network || matrix.has_substitute(key)) continue;
-      return context->fail(
-          names::refused,
-          fmt::format("network {} cannot be drained: nodes {} and {} have no other network that is "
-                      "good and not drained; see 'sp-node networks'",
-                      drain.network, key.low, key.high));
-    }
-    context->command_and_confirm(drain);
-  });
+Reply network_drain(Context& context, SpNetworkDrain request) {
+  const map::DrainNetwork drain{request.network, !request.end};
+  if (!drain.drained) SP_AWAIT_RETURN(context.commit_and_confirm(drain));
+  SP_AWAIT(const Reports reports, context.reports());
+  const NetworkMatrix matrix(context.map(), reports);
+  for (const auto& [key, way] : matrix.ways()) {
+    if (key.network + 1U != drain.network || matrix.has_substitute(key)) continue;
+    co_return Error(
+        Code::refused,
+        fmt::format("network {} cannot be drained: nodes {} and {} have no other network that is "
+                    "good and not drained; see 'sp-node networks'",
+                    drain.network, key.low, key.high));
+  }
+  SP_AWAIT_RETURN(context.commit_and_confirm(drain));
 }
 
-void nodes_reload(const ContextPtr& context) {
-  Fields fields(context->json());
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+Reply nodes_reload(Context& context) {
+  SP_CO_CHECK(check_no_members(context));
   // In turn, so that the files are read after this request has arrived.
-  context->in_turn([context] {
-    const uint32_t reloads = context->map().cluster.reloads + 1;
-    context->command(map::ReloadAddresses{reloads}, [context, reloads](uint64_t index) {
-      Json json;
-      json.begin_object().put_boolean("ok", true).put_number("generation", index);
-      context->reply(json.put_number("reloads", reloads).end_object().take());
-    });
-  });
+  SP_AWAIT_DONE(context.take_turn());
+  const uint32_t reloads = context.map().cluster.reloads + 1;
+  SP_AWAIT(const uint64_t index, context.propose(map::ReloadAddresses{reloads}));
+  co_return fmt::format(R"({{"ok":true,"generation":{},"reloads":{}}})", index, reloads);
 }
 
 }  // namespace
 
 CallRows network_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpNetworksList", networks_list,
-       "Report the state of each network between each two nodes that are up.", needs(Role::viewer)},
-      {"GET", "SpNodeNetworks/{node}", node_networks,
-       "Like SpNetworksList, with only the ways of one node.", needs(Role::viewer)},
-      {"POST", "SpNetworkDrain", network_drain,
-       "Move all traffic away from a network, or allow it there again.", needs(Role::operator_)},
-      {"POST", "SpNodesReload", nodes_reload,
-       "Let all beacons read the addresses in sp.toml again.", needs(Role::operator_)},
-  };
-  return rows;
+  return {{{"GET", "SpNetworksList",
+            "Report the state of each network between each two nodes that are up.",
+            needs(Role::viewer)},
+           networks_list},
+          {{"GET", "SpNodeNetworks/{node}", "Like SpNetworksList, with only the ways of one node.",
+            needs(Role::viewer)},
+           node_networks},
+          network_drain,
+          {{"POST", "SpNodesReload", "Let all beacons read the addresses in sp.toml again.",
+            needs(Role::operator_)},
+           nodes_reload}};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -1,29 +1,25 @@
 // Calls about the keys and roles of nodes (sp-node-keys(7)). No private key passes through them.
 #include <fmt/format.h>
 
-#include "api/fields.h"
+#include "api/calls/security.h"
 #include "cluster/map/node_roles.h"
 #include "cluster/map/stop_check.h"
 #include "cluster/wire/trust_list.h"
-#include "mgmt/calls/nodes.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/calls/node_key_calls.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-constexpr uint64_t ticket_s_default = 3600, ticket_s_max = uint64_t{7} * 24 * 3600;
-constexpr size_t role_words_max = 16;
-
-std::optional<uint32_t> read_node_roles(Fields& fields) {
-  if (!fields.has("roles")) return std::nullopt;
-  const auto roles = map::parse_roles(fields.texts("roles", role_words_max));
-  if (roles.ok()) return *roles;
-  fields.fault(roles.error().message());
-  return std::nullopt;
+uint32_t read_node_roles(const std::vector<std::string>& words, Fields& faults) {
+  const auto roles = map::parse_roles(words);
+  if (!roles.ok()) faults.fault(roles.error().message());
+  return roles.ok() ? *roles : 0;
 }
 
-void node_keys_list(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply node_keys_list(Context& context) {
+  const map::Map& map = context.map();
   Json json;
   json.begin_array();
   for (const auto& [id, node] : map.nodes) {
@@ -35,65 +31,43 @@ void node_keys_list(const ContextPtr& context) {
     json.put("fingerprint", key ? key->fingerprint() : "");
     json.put_number("since", static_cast<uint64_t>(row.changed_ms / 1000)).end_object();
   }
-  context->reply(json.end_array().take());
+  return json.end_array().take();
 }
 
-void node_set_roles(const ContextPtr& context) {
-  const map::Node* const node = node_named(*context, context->argument(0));
-  if (node == nullptr) return;
-  Fields fields(context->json());
-  fields.require("roles");
-  const auto roles = read_node_roles(fields);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->command_and_confirm(map::SetNodeRoles{node->id, roles.value_or(0)});
+Reply node_set_roles(Context& context, SpNodeSetRoles request, Fields& faults) {
+  SP_TRY(const map::Node* node, node_named(context.map(), request.node));
+  const uint32_t roles = read_node_roles(request.roles, faults);
+  SP_CHECK(faults.finish());
+  return context.commit_and_confirm(map::SetNodeRoles{node->id, roles});
 }
 
-void node_rotate_key(const ContextPtr& context) {
-  const map::Node* const node = node_named(*context, context->argument(0));
-  if (node == nullptr) return;
-  if (const Status status = Fields(context->json()).finish(); !status.ok())
-    return context->fail(status.error());
-  context->command(map::RotateKey{node->id}, [context, id = node->id](uint64_t) {
-    context->reply(fmt::format(R"({{"ok":true,"id":{}}})", id));
-  });
+Reply node_rotate_key(Context& context) {
+  SP_TRY(const map::Node* node, node_named(context.map(), context.argument(0)));
+  return rotate_key_of(context, node->id);
 }
 
-void node_revoke(const ContextPtr& context) {
-  const map::Node* const node = node_named(*context, context->argument(0));
-  if (node == nullptr) return;
-  Fields fields(context->json());
-  const bool force = fields.boolean("force").value_or(false);
-  const bool is_dry_run = fields.boolean("dryRun").value_or(false);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const map::StopCheck check = map::check_stop(context->map(), node->id, context->time_ms());
-  if (node->up && !force && (!check.may_stop() || check.management_ends))
-    return context->fail(names::refused,
-                         fmt::format("the cluster depends on node {0}; see 'sp-node "
-                                     "check-stop {0}'. With --force, volumes may have to wait",
-                                     node->id));
-  const auto reply = [context](uint64_t) {
-    context->reply(fmt::format(R"({{"ok":true,"nodeKeysRequired":{}}})",
-                               context->map().cluster.node_keys_required));
-  };
-  if (is_dry_run) return reply(0);
-  context->command(map::RevokeKey{node->id, context->time_ms()}, reply);
+Reply node_revoke(Context& context, SpNodeRevoke request, Fields& faults) {
+  SP_CO_TRY(const map::Node* node, node_named(context.map(), request.node));
+  SP_CO_CHECK(faults.finish());
+  const map::StopCheck check = map::check_stop(context.map(), node->id, context.time_ms());
+  if (node->up && !request.force && (!check.may_stop() || check.management_ends))
+    co_return Error(Code::refused,
+                    fmt::format("the cluster depends on node {0}; see 'sp-node "
+                                "check-stop {0}'. With --force, volumes may have to wait",
+                                node->id));
+  if (!request.dry_run)
+    SP_AWAIT_CHECK(context.propose(map::RevokeKey{node->id, context.time_ms()}));
+  co_return encode(NodeRevoked{context.map().cluster.node_keys_required});
 }
 
-void node_invite(const ContextPtr& context) {
-  const map::Node* const node = node_named(*context, context->argument(0));
-  if (node == nullptr) return;
-  Fields fields(context->json());
-  fields.require("publicKey");
-  const map::InviteNode invite{node->id, fields.text("publicKey").value_or(""),
-                               read_node_roles(fields), ticket_end_ms(*context, fields)};
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->command(invite, [context, id = invite.node, until_ms = invite.until_ms](uint64_t) {
-    Json json;
-    json.begin_object().put_boolean("ok", true).put_number("id", id);
-    json.put_number("validUntil", static_cast<uint64_t>(until_ms / 1000));
-    context->reply(
-        json.put("trust", wire::TrustList::of(context->map()).text()).end_object().take());
-  });
+Reply node_invite(Context& context, SpNodeInvite request, Fields& faults) {
+  SP_CO_TRY(const map::Node* node, node_named(context.map(), request.node));
+  map::InviteNode invite{node->id, request.public_key, std::nullopt,
+                         ticket_end_ms(context, request.valid_s)};
+  if (request.roles) invite.roles = read_node_roles(*request.roles, faults);
+  SP_CO_CHECK(faults.finish());
+  SP_AWAIT_CHECK(context.propose(invite));
+  co_return invitation_json(context.map(), invite.node, "", invite.until_ms);
 }
 
 }  // namespace
@@ -105,26 +79,29 @@ std::string_view key_state(const map::NodeKey& row) {
   return row.is_rotating || !row.next_key.empty() ? "rotating" : "enrolled";
 }
 
-int64_t ticket_end_ms(Context& context, Fields& fields) {
-  const uint64_t valid_s =
-      fields.number("validSeconds", 1, ticket_s_max).value_or(ticket_s_default);
-  return context.time_ms() + static_cast<int64_t>(valid_s) * 1000;
+int64_t ticket_end_ms(const Context& context, std::optional<int64_t> valid_s) {
+  return context.time_ms() + valid_s.value_or(ticket_s_default) * 1000;
+}
+
+std::string invitation_json(const map::Map& map, NodeId id, std::string name, int64_t until_ms) {
+  return encode(Invitation{id, std::move(name), until_ms / 1000, wire::TrustList::of(map).text()});
+}
+
+Reply rotate_key_of(Context& context, NodeId id) {
+  SP_CO_CHECK(check_no_members(context));
+  SP_AWAIT_CHECK(context.propose(map::RotateKey{id}));
+  co_return fmt::format(R"({{"ok":true,"id":{}}})", id);
 }
 
 CallRows node_key_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpNodeKeys", node_keys_list, "List the key and the roles of each node.",
-       needs(Role::viewer)},
-      {"POST", "SpNodeSetRoles/{node}", node_set_roles,
-       "Set which kinds of service a node may run.", needs(Role::admin)},
-      {"POST", "SpNodeRotateKey/{node}", node_rotate_key, "Tell a node to replace its key.",
-       needs(Role::admin)},
-      {"POST", "SpNodeRevoke/{node}", node_revoke, "Shut a node out of the cluster.",
-       needs(Role::admin)},
-      {"POST", "SpNodeInvite/{node}", node_invite,
-       "Admit the holder of a temporary key as this node.", needs(Role::admin)},
-  };
-  return rows;
+  return {
+      {{"GET", "SpNodeKeys", "List the key and the roles of each node.", needs(Role::viewer)},
+       node_keys_list},
+      node_set_roles,
+      {{"POST", "SpNodeRotateKey/{node}", "Tell a node to replace its key.", needs(Role::admin)},
+       node_rotate_key},
+      node_revoke,
+      node_invite};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

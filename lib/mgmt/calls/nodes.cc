@@ -1,18 +1,17 @@
 // Calls about nodes: who belongs to the cluster and who votes, and the level of features that all
 // of them support.
-#include "mgmt/calls/nodes.h"
-
 #include <fmt/format.h>
 
-#include "api/fields.h"
+#include "api/calls/nodes.h"
 #include "api/findings.h"
+#include "api/released_errors.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/settings.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/planning/settings.h"
 #include "platform/base/client_id.h"
-#include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -46,36 +45,8 @@ std::string older_processes(const map::Map& map, const ServiceId& self) {
                      some_of(others, 10));
 }
 
-}  // namespace
-
-const map::Node* node_named(Context& context, const std::string& given) {
-  const auto number = parse_number(given, limits::nodes_max);
-  std::vector<const map::Node*> found;
-  for (const auto& [id, node] : context.map().nodes)
-    if (node.name == given || (number.ok() && *number == id)) found.push_back(&node);
-  // Names of hosts have no case.
-  if (found.empty())
-    for (const auto& [id, node] : context.map().nodes)
-      if (map::lower_case(node.name) == map::lower_case(given)) found.push_back(&node);
-  std::vector<std::string> texts;
-  for (const map::Node* const node : found)
-    texts.push_back(fmt::format("node {} ('{}')", node->id, node->name));
-  if (found.size() == 1) return found.front();
-  if (found.empty())
-    context.fail(names::does_not_exist,
-                 fmt::format("node '{}' does not belong to the cluster", given.substr(0, 128)));
-  else
-    context.fail(names::refused,
-                 fmt::format("'{}' fits {}: give a name, or a number with a 0 in front, that fits "
-                             "only one",
-                             given, some_of(texts)));
-  return nullptr;
-}
-
-namespace {
-
-void nodes_list(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply nodes_list(Context& context) {
+  const map::Map& map = context.map();
   Json json;
   json.begin_object();
   for (const auto& [id, node] : map.nodes) {
@@ -95,88 +66,67 @@ void nodes_list(const ContextPtr& context) {
     json.put_number("maintenanceUntil", 0).put("maintenance", "").end_object();
   }
   json.end_object();
-  context->reply(json.take());
+  return json.take();
 }
 
-void node_add(const ContextPtr& context) {
-  Fields fields(context->json());
-  for (const char* key : {"id", "name", "address"}) fields.require(key);
+Reply node_add(Context& context, SpNodeAdd request, Fields& faults) {
   map::AddNode add;
-  add.node.id = static_cast<NodeId>(fields.number("id", 1, limits::nodes_max).value_or(0));
-  add.node.name = fields.text("name").value_or("");
-  add.node.address = fields.text("address").value_or("");
-  add.node.fault_set = fields.text("faultSet").value_or("");
-  add.node.voting = fields.boolean("voting").value_or(true);
+  add.node.id = request.id;
+  add.node.name = request.name;
+  add.node.address = request.address;
+  add.node.fault_set = request.fault_set;
+  add.node.voting = request.voting.value_or(true);
   if (auto address = io::Address::parse(add.node.address); !address.ok())
-    fields.fault("address: " + address.error().message());
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->command(add, [context](uint64_t) { context->reply_ok(); });
+    faults.fault("address: " + address.error().message());
+  SP_CHECK(faults.finish());
+  return context.commit(add);
 }
 
-void node_remove(const ContextPtr& context) {
-  const map::Node* node = node_named(*context, context->argument(0));
-  if (node == nullptr) return;
-  Fields fields(context->json());
-  const bool force = fields.boolean("force").value_or(false);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+Reply node_remove(Context& context, SpNodeRemove request, Fields& faults) {
+  SP_TRY(const map::Node* node, node_named(context.map(), request.node));
+  SP_CHECK(faults.finish());
   // The state does not check this, because the released format of RemoveNode has no force. Only
   // sp-block counts: another service takes over the work of a mover or a target service.
-  if (!force && map::uses_other_members(context->map(), client_of(node->id, 1)))
-    return context->fail(names::refused,
-                         fmt::format("node {} may have volumes of other members attached; detach "
-                                     "them and wait 10 minutes, or use force",
-                                     node->id));
-  context->command_and_confirm(map::RemoveNode{node->id});
+  if (!request.force && map::uses_other_members(context.map(), client_of(node->id, 1)))
+    return Error(Code::refused,
+                 fmt::format("node {} may have volumes of other members attached; detach "
+                             "them and wait 10 minutes, or use force",
+                             node->id));
+  return context.commit_and_confirm(map::RemoveNode{node->id});
 }
 
-void node_set_voting(const ContextPtr& context) {
-  const map::Node* node = node_named(*context, context->argument(0));
-  if (node == nullptr) return;
-  Fields fields(context->json());
-  fields.require("voting");
-  const bool voting = fields.boolean("voting").value_or(true);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->command(map::SetNodeVoting{node->id, voting},
-                   [context](uint64_t) { context->reply_ok(); });
+Reply node_set_voting(Context& context, SpNodeSetVoting request, Fields& faults) {
+  SP_TRY(const map::Node* node, node_named(context.map(), request.node));
+  SP_CHECK(faults.finish());
+  return context.commit(map::SetNodeVoting{node->id, request.voting});
 }
 
-void feature_level_raise(const ContextPtr& context) {
-  Fields fields(context->json());
-  fields.require("level");
-  const auto level = static_cast<uint32_t>(fields.number("level", 1, UINT32_MAX).value_or(0));
-  const map::RaiseFeatureLevel command{level, !fields.boolean("healing").value_or(true),
-                                       !fields.boolean("splitting").value_or(true)};
-  if (const uint32_t needed = map::feature_level_of(command); needed > level)
-    fields.fault(
+Reply feature_level_raise(Context& context, SpFeatureLevelRaise request, Fields& faults) {
+  const map::RaiseFeatureLevel command{request.level, !request.healing.value_or(true),
+                                       !request.splitting.value_or(true)};
+  if (const uint32_t needed = map::feature_level_of(command); needed > request.level)
+    faults.fault(
         fmt::format("to keep healing or splitting off, raise the level to {} or higher", needed));
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const auto explain = [context](const Error& error) {
-    if (error.message().find("supports levels up to") == std::string::npos) return false;
-    context->fail_command(
-        Error(error.code(), error.message() + older_processes(context->map(), context->self())));
-    return true;
-  };
-  keep_careful_past(context, level, [context, command, explain] {
-    context->command_or(
-        command, [context](uint64_t) { context->reply_ok(); }, explain);
-  });
+  SP_CO_CHECK(faults.finish());
+  const Pairs past = careful_past_to_keep(context.map(), request.level);
+  if (!past.empty()) SP_AWAIT_CHECK(context.put_pairs(settings_bucket, past));
+  SP_AWAIT(const Context::Proposed raised, context.try_propose(command));
+  if (!raised.refusal) co_return context.ok();
+  const Error& refusal = *raised.refusal;
+  if (reason_of_released(refusal) != Reason::level_unsupported) co_return context.explain(refusal);
+  const std::string text = refusal.message() + older_processes(context.map(), context.self());
+  co_return context.explain(Error(refusal.code(), text).because(Reason::level_unsupported));
 }
 
 }  // namespace
 
 CallRows node_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpNodesList", nodes_list, "List the nodes, including removed nodes.",
-       needs(Role::viewer)},
-      {"POST", "SpNodeAdd", node_add, "Add a node to the cluster.", needs(Role::admin)},
-      {"POST", "SpNodeRemove/{node}", node_remove, "Remove a node permanently.",
-       needs(Role::admin)},
-      {"POST", "SpNodeSetVoting/{node}", node_set_voting,
-       "Set whether a node votes in elections and counts for the quorum.", needs(Role::admin)},
-      {"POST", "SpFeatureLevelRaise", feature_level_raise,
-       "Raise the feature level of the cluster.", needs(Role::admin)},
-  };
-  return rows;
+  return {{{"GET", "SpNodesList", "List the nodes, including removed nodes.", needs(Role::viewer)},
+           nodes_list},
+          node_add,
+          node_remove,
+          node_set_voting,
+          feature_level_raise};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -4,71 +4,54 @@
 
 #include <algorithm>
 
-#include "api/fields.h"
-#include "mgmt/calls.h"
+#include "api/calls/snapshots.h"
+#include "api/calls/volumes.h"
+#include "mgmt/planning/views.h"
+#include "mgmt/requests/context.h"
 #include "mgmt/system/departing.h"
-#include "mgmt/views.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
 // With MultiCluster/ the call runs at the owner, and moves the volume to the member that was asked.
-void volume_acquire(const ContextPtr& context) {
-  Fields fields(context->json());
-  const std::string others =
-      fields.choice("onRemoteAttached", {"fail", "detach", "detachForce", "export"});
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const auto volume = context->volume(context->argument(0));
-  if (!volume.ok()) return context->fail(volume.error());
-  const ClusterId asker = context->caller().asker;
-  if (asker == 0) return context->reply_ok();
-  begin_departure(context, {.volume = (*volume)->id,
-                            .to = asker,
-                            .on_attached = others.empty() ? "fail" : others,
-                            .may_stay = true,
-                            .is_for_cloud = true});
+Reply volume_acquire(Context& context, VolumeAcquire request) {
+  SP_TRY(const map::Volume* const volume, context.volume(request.volume));
+  if (context.caller().asker == 0) return context.ok();
+  const std::string others = request.on_attached.empty() ? "fail" : request.on_attached;
+  return begin_departure(context, {.volume = volume->id,
+                                   .to = context.caller().asker,
+                                   .on_attached = others,
+                                   .may_stay = true,
+                                   .is_for_cloud = true});
 }
 
 // A snapshot needs the layers below it, not their snapshots: each of those can be deleted at any
 // time. So only the order that clients see changes, and nothing is copied.
-void snapshot_rebase(const ContextPtr& context) {
-  Fields fields(context->json());
-  std::string parent = fields.text("parentName").value_or("");
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const auto snapshot = context->snapshot(context->argument(0));
-  if (!snapshot.ok()) return context->fail(snapshot.error());
-  const map::Map& map = context->map();
-  const VolumeId id = (*snapshot)->id;
+Reply snapshot_rebase(Context& context, SnapshotRebase request) {
+  SP_TRY(const map::Volume* const snapshot, context.snapshot(request.snapshot));
+  const map::Map& map = context.map();
+  const VolumeId id = snapshot->id;
+  std::string parent;
   VolumeId layer = 0;
-  if (!parent.empty()) {
-    const auto wanted = context->snapshot(parent);
-    if (!wanted.ok()) return context->fail(wanted.error());
-    parent = shown_name(map, **wanted);
-    layer = map::layer_of(map, (*wanted)->id);
+  if (!request.parent.empty()) {
+    SP_TRY(const map::Volume* const wanted, context.snapshot(request.parent));
+    parent = shown_name(map, *wanted);
+    layer = map::layer_of(map, wanted->id);
     const auto below = map::chain_of(map, map::parent_of(map, map::layer_of(map, id)));
     if (std::ranges::count(below, layer) == 0)
-      return context->fail(names::refused,
-                           fmt::format("snapshot '{}' does not stand on '{}': name one of the "
-                                       "snapshots below it, or none",
-                                       shown_name(map, **snapshot), parent));
+      return Error(Code::refused,
+                   fmt::format("snapshot '{}' does not stand on '{}': name one of the "
+                               "snapshots below it, or none",
+                               shown_name(map, *snapshot), parent));
   }
-  if (Parents(map, nullptr, id).of(id) == parent) return context->reply_ok();
-  context->command(
-      map::UpdateVolume{.volume = id, .tags = {{rebase_tag(map, id), std::to_string(layer)}}},
-      [context](uint64_t) { context->reply_ok(); });
+  if (Parents(map, nullptr, id).of(id) == parent) return context.ok();
+  return context.commit(
+      map::UpdateVolume{.volume = id, .tags = {{rebase_tag(map, id), std::to_string(layer)}}});
 }
 
 }  // namespace
 
-CallRows otherwise_calls() {
-  static constexpr Call rows[] = {
-      {"POST", "VolumeAcquire/{volume}", volume_acquire,
-       "Move a volume of the system to this cluster.", needs(Role::volumes, Scope::tenants)},
-      {"POST", "SnapshotRebase/{snapshot}", snapshot_rebase, "Set the parent of a snapshot.",
-       needs(Role::volumes)},
-  };
-  return rows;
-}
+CallRows otherwise_calls() { return {volume_acquire, snapshot_rebase}; }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

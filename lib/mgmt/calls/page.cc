@@ -1,19 +1,14 @@
 #include "mgmt/calls/page.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <sstream>
 
 #include "cluster/wire/route.h"
-#include "mgmt/disk_state.h"
-#include "mgmt/status/parts.h"
+#include "mgmt/planning/disk_state.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
-
-constexpr size_t page_rows = 100, page_rows_max = 1000, match_bytes_max = 1000;
 
 char small_letter(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
 bool is_figure(char c) { return c >= '0' && c <= '9'; }
@@ -45,7 +40,12 @@ void put_layout_disk(Json& json, const map::Disk& disk, const DiskStates& states
   json.end_object();
 }
 
-void reply_layout(Context& context, const Reports& reports) {
+Reply layout(Context& context) {
+  Reports reports;
+  if (context.member().connected()) {
+    SP_AWAIT_VALUE(Result<Reports> received, context.reports());
+    if (received.ok()) reports = std::move(*received);
+  }
   const map::Map& map = context.map();
   const DiskStates states(map, reports, context.time_ms());
   std::map<DiskId, const member::DiskReport*> filled;
@@ -71,19 +71,13 @@ void reply_layout(Context& context, const Reports& reports) {
       if (disk.server.node == id) put_layout_disk(json, disk, states, filled[number]);
     json.end_array().end_object();
   }
-  context.reply(json.end_array().end_object().take());
+  co_return json.end_array().end_object().take();
 }
 
 }  // namespace
 
-Paging::Paging(Fields& fields)
-    : offset_(fields.number("offset", 0, UINT32_MAX).value_or(0)),
-      limit_(fields.number("limit", 1, page_rows_max).value_or(page_rows)) {
-  std::string match = fields.text("match").value_or("");
-  if (match.size() > match_bytes_max) {
-    fields.fault(fmt::format("match has at most {} bytes", match_bytes_max));
-    return;
-  }
+Paging::Paging(const PageQuery& query) : offset_(query.offset), limit_(query.limit) {
+  std::string match = query.match;
   std::ranges::transform(match, match.begin(), small_letter);
   std::istringstream words(match);
   for (std::string word; words >> word;)
@@ -116,23 +110,10 @@ bool comes_before(std::string_view a, std::string_view b) {
   return x.empty() != y.empty() ? x.empty() : a < b;
 }
 
-namespace {
-
-void layout(const ContextPtr& context) {
-  if (!context->member().connected()) return reply_layout(*context, {});
-  context->reports([context](const Context::Reports& reports) {
-    reply_layout(*context, reports.ok() ? *reports : Reports());
-  });
-}
-
-}  // namespace
-
 CallRows page_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpLayout", layout, "List the nodes with their disks, as the web page shows them.",
-       needs(Role::viewer), even_without_quorum},
-  };
-  return rows;
+  return {{{"GET", "SpLayout", "List the nodes with their disks, as the web page shows them.",
+            needs(Role::viewer), even_without_quorum},
+           layout}};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -4,15 +4,15 @@
 #include <string_view>
 #include <vector>
 
-#include "api/fields.h"
-#include "mgmt/calls.h"
+#include "api/calls/page.h"
+#include "mgmt/requests/context.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 // Which rows of a list a request wants: its members match, offset and limit.
 class Paging {
  public:
-  explicit Paging(Fields& fields);
+  explicit Paging(const PageQuery& query);
   bool wants_all() const { return words_.empty(); }
   // Whether each word of `match` is somewhere in the text, in any case.
   bool matches(std::string text) const;
@@ -28,4 +28,4 @@ class Paging {
 // As people sort: "vm2" before "vm10", and case counts last.
 bool comes_before(std::string_view a, std::string_view b);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

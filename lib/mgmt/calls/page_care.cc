@@ -10,9 +10,10 @@
 #include "backup/volumecare/site_config.h"
 #include "backup/volumecare/standing.h"
 #include "mgmt/calls/page.h"
-#include "mgmt/views.h"
+#include "mgmt/jobs/expiry.h"
+#include "mgmt/planning/views.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -180,76 +181,9 @@ void put_kept(Json& json, const care::Estate& estate, const care::KeptPoint& kep
   json.end_array().end_object();
 }
 
-struct Holding {
-  std::vector<VolumeId> snapshots;
-  std::string tag;
-  std::vector<std::shared_ptr<void>> kept;
-};
-
-// A run that has looked before the tags were there may yet delete the point. So it is held for sure
-// only when that run is over, or has stopped to renew its lock.
-void await_run(const ContextPtr& context, const std::shared_ptr<Holding>& holding) {
-  Context* const raw = context.get();
-  const auto holder = [raw] { return stored_text(raw->map(), care_lock_bucket, care_lock_key); };
-  const auto version = [raw] { return bucket_or_none(raw->map(), care_lock_bucket).version; };
-  context->wait([holder, was = holder()] { return was.empty() || holder() != was; }, run_patience,
-                [raw, holding, version, was = version()](bool over) {
-                  for (const VolumeId id : holding->snapshots)
-                    if (!raw->map().volumes.contains(id) || !is_shown(raw->map(), id))
-                      return raw->fail(names::does_not_exist,
-                                       "a run of VolumeCare has deleted the point meanwhile");
-                  if (over || version() == was) return raw->reply_ok();
-                  raw->fail(names::try_again,
-                            "a run of VolumeCare that began before is still at work, and may "
-                            "delete the point: hold it again");
-                });
-}
-
-void hold_from(const ContextPtr& context, const std::shared_ptr<Holding>& holding, size_t index) {
-  if (index == holding->snapshots.size()) return await_run(context, holding);
-  const VolumeId id = holding->snapshots[index];
-  map::UpdateVolume update{.volume = id};
-  update.tags[care::tag::hold] = holding->tag;
-  // The hold comes first: retention may delete a point that has neither hold nor date.
-  context->command(update, [context, holding, index, id](uint64_t) {
-    const auto next = [=](uint64_t) { hold_from(context, holding, index + 1); };
-    const auto lineage = context->map().lineages.find(id);
-    if (lineage == context->map().lineages.end() || lineage->second.delete_at_s == 0)
-      return next(0);
-    context->command(map::UpdateSnapshot{id, 0}, next);
-  });
-}
-
-Result<Holding> read_holding(Context& context) {
-  Fields fields(context.json());
-  fields.require("entity");
-  fields.require("point");
-  const std::string entity = fields.text("entity").value_or("");
-  const std::string slot = fields.text("point").value_or("");
-  const std::string reason = fields.text("reason").value_or("");
-  Holding holding{.tag = care::reason_tag(reason.empty() ? "held" : reason)};
-  if (holding.tag.size() > limits::name_bytes_max)
-    fields.fault("the reason is too long: a tag holds about 200 letters");
-  SP_CHECK(fields.finish());
-  SP_TRY(care::Config config, stored_policies(context.map()));
-  const care::Estate estate = estate_in(context.map(), std::move(config));
-  SP_TRY(const care::Point* const point, care::find_point(estate, entity, slot));
-  for (const care::Row& row : point->snapshots) {
-    const auto id = static_cast<VolumeId>(row.serial);
-    if (context.expires(id))
-      return Error(Code::refused, "the point is being deleted: its time has come");
-    holding.snapshots.push_back(id);
-    holding.kept.push_back(context.keep(id));
-  }
-  return holding;
-}
-
-void care_overview(const ContextPtr& context) {
-  Fields fields(context->json());
-  const Paging paging(fields);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const map::Map& map = context->map();
-  const care::Now now = care_time(*context);
+Reply care_overview(Context& context, SpCare request) {
+  const map::Map& map = context.map();
+  const care::Now now = care_time(context);
   auto config = stored_policies(map);
   std::optional<care::Estate> estate;
   Json json;
@@ -259,28 +193,27 @@ void care_overview(const ContextPtr& context) {
   json.key("lastRun").raw(to_json(stored_record(map, care_lock_bucket, care_last_key)));
   if (config.ok()) {
     estate = estate_in(map, std::move(config).value());
-    put_entities(json, *estate, now, paging);
+    put_entities(json, *estate, now, Paging(request));
   }
   put_site_states(json, map, estate ? &*estate : nullptr, now.host_s);
   put_plan_states(json, map);
-  context->reply(json.end_object().take());
+  return json.end_object().take();
 }
 
-void care_points(const ContextPtr& context) {
-  Fields fields(context->json());
-  fields.require("entity");
-  const std::string entity = fields.text("entity").value_or("");
-  const Paging paging(fields);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  auto config = stored_policies(context->map());
-  if (!config.ok()) return context->fail(config.error());
-  const care::Estate estate = estate_in(context->map(), std::move(config).value());
-  const care::Now now = care_time(*context);
+Result<care::Estate> stored_estate(const map::Map& map) {
+  SP_TRY(care::Config config, stored_policies(map));
+  return estate_in(map, std::move(config));
+}
+
+Reply care_points(Context& context, SpCarePoints request) {
+  const std::string& entity = request.entity;
+  const Paging paging(request.page);
+  SP_TRY(const care::Estate estate, stored_estate(context.map()));
+  const care::Now now = care_time(context);
   const auto all = care::standings_of(estate, now, entity);
   const auto found = all.find(entity);
   if (found == all.end())
-    return context->fail(names::does_not_exist,
-                         care::in_quotes(entity) + " has neither volumes nor points here");
+    return Error(Code::not_found, care::in_quotes(entity) + " has neither volumes nor points here");
   const care::Standing& standing = found->second;
   Json json;
   put_standing(json.begin_object().key("time").number(now.host_s), estate, standing);
@@ -293,30 +226,62 @@ void care_points(const ContextPtr& context) {
   json.end_array().put_number("total", rows.size()).put_number("offset", first);
   json.key("rows").begin_array();
   for (size_t i = first; i < end; ++i) put_kept(json, estate, rows[i]);
-  context->reply(json.end_array().end_object().take());
+  return json.end_array().end_object().take();
 }
 
-void point_hold(const ContextPtr& context) {
-  auto holding = read_holding(*context);
-  if (!holding.ok()) return context->fail(holding.error());
-  if (context->may_wait())
-    hold_from(context, std::make_shared<Holding>(std::move(holding).value()), 0);
+Result<std::vector<VolumeId>> snapshots_to_hold(const map::Map& map, const SpPointHold& request) {
+  SP_TRY(const care::Estate estate, stored_estate(map));
+  SP_TRY(const care::Point* const point, care::find_point(estate, request.entity, request.point));
+  std::vector<VolumeId> ids;
+  for (const care::Row& row : point->snapshots) ids.push_back(static_cast<VolumeId>(row.serial));
+  return ids;
+}
+
+// A run that has looked before the tags were there may yet delete the point. So it is held for sure
+// only when that run is over, or has stopped to renew its lock.
+Reply await_care_run(Context& context, std::vector<VolumeId> snapshots) {
+  const auto holder = [&] { return stored_text(context.map(), care_lock_bucket, care_lock_key); };
+  const auto has_ended = [holder, was = holder()] { return was.empty() || holder() != was; };
+  const uint64_t version = bucket_or_none(context.map(), care_lock_bucket).version;
+  SP_AWAIT(const bool is_over, context.wait(has_ended, run_patience));
+  const map::Map& map = context.map();
+  for (const VolumeId id : snapshots)
+    if (!map.volumes.contains(id) || !is_shown(map, id))
+      co_return Error(Code::not_found, "a run of VolumeCare has deleted the point meanwhile");
+  if (is_over || bucket_or_none(map, care_lock_bucket).version == version) co_return context.ok();
+  co_return Error(Code::transient,
+                  "a run of VolumeCare that began before is still at work, and may "
+                  "delete the point: hold it again");
+}
+
+Reply point_hold(Context& context, SpPointHold request, Fields& faults) {
+  const std::string tag = care::reason_tag(request.reason.empty() ? "held" : request.reason);
+  if (tag.size() > limits::name_bytes_max)
+    faults.fault("the reason is too long: a tag holds about 200 letters");
+  SP_CO_CHECK(faults.finish());
+  SP_CO_TRY(const auto snapshots, snapshots_to_hold(context.map(), request));
+  ExpiryLocks& expiry = context.core().shared<ExpiryLocks>();
+  std::vector<io::AtExit> kept;
+  for (const VolumeId id : snapshots) {
+    if (expiry.is_expiring(id))
+      co_return Error(Code::refused, "the point is being deleted: its time has come");
+    kept.push_back(expiry.keep(id));
+  }
+  SP_CO_CHECK(context.check_may_wait());
+  for (const VolumeId id : snapshots) {
+    map::UpdateVolume hold{.volume = id};
+    hold.tags[care::tag::hold] = tag;
+    // The hold comes first: retention may delete a point that has neither hold nor date.
+    SP_AWAIT_CHECK(context.propose(hold));
+    const auto lineage = context.map().lineages.find(id);
+    if (lineage != context.map().lineages.end() && lineage->second.delete_at_s != 0)
+      SP_AWAIT_CHECK(context.propose(map::UpdateSnapshot{id, 0}));
+  }
+  SP_AWAIT_RETURN(await_care_run(context, snapshots));
 }
 
 }  // namespace
 
-CallRows page_care_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpCare", care_overview,
-       "Return one page of the entities (virtual machines and single volumes) that VolumeCare "
-       "protects, with the worst state first; see sp-vcctl(8).",
-       needs(Role::viewer)},
-      {"GET", "SpCarePoints", care_points,
-       "Return one page of the recovery points of an entity (a virtual machine or single volume).",
-       needs(Role::viewer)},
-      {"POST", "SpPointHold", point_hold, "Hold a recovery point.", needs(Role::volumes)},
-  };
-  return rows;
-}
+CallRows page_care_calls() { return {care_overview, care_points, point_hold}; }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

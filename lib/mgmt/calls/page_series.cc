@@ -9,15 +9,14 @@
 
 #include "api/client.h"
 #include "mgmt/calls/page.h"
-#include "mgmt/series_fetch.h"
+#include "mgmt/calls/series_fetch.h"
 #include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-constexpr int64_t day_s = 86400, seconds_kept_s = 7 * day_s, span_max_s = 3 * 366 * day_s;
-constexpr uint64_t curve_points_max = 3600;
+constexpr int64_t day_s = 86400, seconds_kept_s = 7 * day_s;
 constexpr size_t curve_lines_max = 12;
 constexpr std::string_view slowest_curve = "volumes.slowest";
 // Of the searches for the slowest volumes, which look at all of them.
@@ -100,26 +99,18 @@ Result<std::string> selector_of(Context& context, std::string_view curve, const 
   return cluster;
 }
 
-Result<CurveWish> read_curve_wish(Context& context) {
+Result<CurveWish> read_curve_wish(Context& context, const SpSeries& request, Fields& faults) {
   const int64_t now_s = context.host().clock.wall_ms() / 1000;
-  Fields fields(context.json());
-  const std::string what = fields.text("what").value_or(""), of = fields.text("of").value_or("");
-  const auto number = [&](const char* key, uint64_t min, uint64_t max, int64_t otherwise) {
-    const auto given = fields.number(key, min, max);
-    return given ? static_cast<int64_t>(*given) : otherwise;
-  };
-  const int64_t to_s = number("to", 1, UINT32_MAX, now_s);
-  const int64_t span_s = number("seconds", 1, span_max_s, 3600);
-  const int64_t points = number("points", 2, curve_points_max, 900);
-  CurveWish wish{.curve = std::ranges::find(curves, what, &Curve::name)};
+  const int64_t to_s = request.to_s.value_or(now_s), span_s = request.span_s;
+  CurveWish wish{.curve = std::ranges::find(curves, request.what, &Curve::name)};
   if (wish.curve == std::end(curves)) {
     std::vector<std::string_view> known;
     for (const Curve& curve : curves) known.push_back(curve.name);
-    fields.fault(fmt::format("what must be one of {}", fmt::join(known, ", ")));
+    faults.fault(fmt::format("what must be one of {}", fmt::join(known, ", ")));
   }
-  SP_CHECK(fields.finish());
-  SP_TRY(wish.selector, selector_of(context, what, of));
-  wish.step_s = (span_s + points - 1) / points;
+  SP_CHECK(faults.finish());
+  SP_TRY(wish.selector, selector_of(context, request.what, request.of));
+  wish.step_s = (span_s + request.points - 1) / request.points;
   const bool fine = wish.step_s < 60 && to_s - span_s >= now_s - seconds_kept_s;
   if (!fine) wish.step_s = (wish.step_s + 59) / 60 * 60;
   // On whole steps, so that a curve keeps its shape while time goes on. The last step is under way.
@@ -169,17 +160,17 @@ void put_curve_line(Json& json, Context& context, const CurveWish& wish, const V
   json.end_array().end_object();
 }
 
-Result<Value> curve_lines_of(Result<std::string> body) {
-  if (!body.ok()) return std::move(body).error();
-  auto answer = parse_json(*body, series_bytes_max);
-  if (!answer.ok()) return Error(Code::invalid, "the answer is not JSON");
+Task<Result<Value>> fetch_curve_lines(Core& core, CurveWish wish) {
+  SP_AWAIT(const std::string body, fetch_series(core, wish.address, curve_target(wish)));
+  auto answer = parse_json(body, series_bytes_max);
+  if (!answer.ok()) co_return Error(Code::invalid, "the answer is not JSON");
   if ((*answer)["status"].text_or_empty() != "success")
-    return Error(Code::failed, "they say: " + (*answer)["error"].text_or_empty().substr(0, 300));
-  return std::move(answer).value().take("data").take("result");
+    co_return Error(Code::failed, "they say: " + (*answer)["error"].text_or_empty().substr(0, 300));
+  co_return std::move(answer).value().take("data").take("result");
 }
 
 // That there are no series is no fault of the request.
-void reply_curve(Context& context, const CurveWish& wish, const Result<Value>& lines) {
+std::string curve_json(Context& context, const CurveWish& wish, const Result<Value>& lines) {
   Json json;
   json.begin_object().put("unit", wish.curve->unit).put_number("count", wish.count);
   json.key("from").number(wish.from_s).key("step").number(wish.step_s);
@@ -190,14 +181,7 @@ void reply_curve(Context& context, const CurveWish& wish, const Result<Value>& l
   json.key("lines").begin_array();
   for (size_t i = 0; lines.ok() && i < std::min(lines->elements().size(), curve_lines_max); ++i)
     put_curve_line(json, context, wish, lines->elements()[i]);
-  context.reply(json.end_array().end_object().take());
-}
-
-void draw_curve(const ContextPtr& context, const CurveWish& wish) {
-  fetch_series(context->core(), wish.address, curve_target(wish),
-               [context, wish](Result<std::string> body) {
-                 reply_curve(*context, wish, curve_lines_of(std::move(body)));
-               });
+  return json.end_array().end_object().take();
 }
 
 CurveWish last_steps_of(CurveWish wish, size_t count) {
@@ -233,56 +217,46 @@ void add_slow_ids(std::set<std::string>& ids, const Value& lines) {
 }
 
 // Those that are slowest at the end, and those with the highest peaks. Only these get all points.
-void draw_slowest(const ContextPtr& context, const CurveWish& wish) {
+Task<Result<Value>> fetch_slowest_lines(Context& context, CurveWish wish) {
   CurveWish end = last_steps_of(wish, slowest_last_steps);
   end.top = "topk_last";
-  const auto with_peaks = [context, wish](const Value& at_end, const Result<Value>& peaks) {
-    std::set<std::string> ids;
-    add_slow_ids(ids, at_end);
-    if (peaks.ok()) add_slow_ids(ids, *peaks);
-    if (ids.empty())
-      return reply_curve(*context, wish, peaks.ok() ? Result<Value>(Value()) : peaks);
-    CurveWish chosen = wish;
-    std::string pattern;
-    for (const char c : fmt::format("{}", fmt::join(ids, "|")))
-      pattern += c == '.' ? std::string("[.]") : std::string(1, c);
-    chosen.selector += fmt::format(R"(,id=~"{}")", pattern);
-    draw_curve(context, chosen);
-  };
-  fetch_series(context->core(), end.address, curve_target(end),
-               [context, wish, with_peaks](Result<std::string> body) {
-                 const Result<Value> at_end = curve_lines_of(std::move(body));
-                 if (!at_end.ok()) return reply_curve(*context, wish, at_end);
-                 const CurveWish peaks = peak_search(*context, wish);
-                 fetch_series(context->core(), peaks.address, curve_target(peaks),
-                              [with_peaks, lines = *at_end](Result<std::string> of_peaks) {
-                                with_peaks(lines, curve_lines_of(std::move(of_peaks)));
-                              });
-               });
+  SP_AWAIT(const Value at_end, fetch_curve_lines(context.core(), end));
+  SP_AWAIT_VALUE(const auto peaks, fetch_curve_lines(context.core(), peak_search(context, wish)));
+  std::set<std::string> ids;
+  add_slow_ids(ids, at_end);
+  if (peaks.ok()) add_slow_ids(ids, *peaks);
+  if (ids.empty()) co_return peaks.ok() ? Result<Value>(Value()) : peaks;
+  std::string pattern;
+  for (const char c : fmt::format("{}", fmt::join(ids, "|")))
+    pattern += c == '.' ? std::string("[.]") : std::string(1, c);
+  wish.selector += fmt::format(R"(,id=~"{}")", pattern);
+  SP_AWAIT_RETURN(fetch_curve_lines(context.core(), wish));
 }
 
-void series(const ContextPtr& context) {
-  if (context->caller().is_confined() &&
-      !context->json()["what"].text_or_empty().starts_with("volume."))
-    return context->fail(names::forbidden, "a tenant gets only the series of its own volumes");
-  const auto wish = read_curve_wish(*context);
-  if (!wish.ok()) return context->fail(wish.error());
-  if (wish->address.port == 0)
-    return reply_curve(*context, *wish, Error(Code::unreachable, "there are none"));
-  if (context->core().fetches.size() >= series_fetches_max)
-    return context->fail(names::busy,
-                         fmt::format("{} curves are being made: try again", series_fetches_max));
-  wish->curve->name == slowest_curve ? draw_slowest(context, *wish) : draw_curve(context, *wish);
+struct OpenCurves {
+  size_t count = 0;
+};
+
+Reply series(Context& context, SpSeries request, Fields& faults) {
+  if (context.caller().is_confined() && !request.what.starts_with("volume."))
+    co_return error_named(names::forbidden, "a tenant gets only the series of its own volumes");
+  SP_CO_TRY(const CurveWish wish, read_curve_wish(context, request, faults));
+  if (wish.address.port == 0)
+    co_return curve_json(context, wish, Error(Code::unreachable, "there are none"));
+  size_t& open = context.core().shared<OpenCurves>().count;
+  if (open >= series_fetches_max)
+    co_return error_named(names::busy,
+                          fmt::format("{} curves are being made: try again", series_fetches_max));
+  ++open;
+  const io::AtExit leave([&open] { --open; });
+  auto lines = request.what == slowest_curve ? fetch_slowest_lines(context, wish)
+                                             : fetch_curve_lines(context.core(), wish);
+  co_await lines;
+  co_return curve_json(context, wish, lines.value());
 }
 
 }  // namespace
 
-CallRows page_series_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpSeries", series, "Return time series for a chart.",
-       needs(Role::viewer, Scope::tenants), even_without_quorum},
-  };
-  return rows;
-}
+CallRows page_series_calls() { return {series}; }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

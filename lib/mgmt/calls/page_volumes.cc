@@ -5,11 +5,11 @@
 #include "cluster/map/remote_export_rules.h"
 #include "mgmt/calls/attachments.h"
 #include "mgmt/calls/page.h"
-#include "mgmt/target_views.h"
-#include "mgmt/views.h"
+#include "mgmt/planning/target_views.h"
+#include "mgmt/planning/views.h"
 #include "platform/base/client_id.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -127,27 +127,23 @@ void put_places_of(Json& json, const map::Map& map, const map::Volume& volume) {
   json.end_array();
 }
 
-void volumes_page(const ContextPtr& context) {
-  Fields fields(context->json());
-  const Paging paging(fields);
-  const std::string sort =
-      fields.choice("sort", {"name", "size", "template", "created", "state", "attached"});
-  const bool descending = fields.boolean("descending").value_or(false);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const map::Map& map = context->map();
+Reply volumes_page(Context& context, SpVolumesPage request) {
+  const Paging paging(request.page);
+  const map::Map& map = context.map();
   const VolumeFacts facts(map);
   std::vector<ListedVolume> rows;
   size_t all = 0;
   for (const auto& [id, volume] : map.volumes) {
-    if (map::is_snapshot(map, id) || !is_shown(map, id) || !context->sees(id)) continue;
+    if (map::is_snapshot(map, id) || !is_shown(map, id) || !context.sees(id)) continue;
     ++all;
     ListedVolume row{&volume, shown_name(map, volume)};
     if (!paging.wants_all() && !paging.matches(searched_text(map, row))) continue;
-    row.rank = rank_by(map, sort, facts, volume);
+    row.rank = rank_by(map, request.sort, facts, volume);
     rows.push_back(std::move(row));
   }
-  const auto in_order = [&, by_template = sort == "template"](const auto& x, const auto& y) {
-    const ListedVolume &a = descending ? y : x, &b = descending ? x : y;
+  const auto in_order = [&, by_template = request.sort == "template"](const auto& x,
+                                                                      const auto& y) {
+    const ListedVolume &a = request.descending ? y : x, &b = request.descending ? x : y;
     if (a.rank != b.rank) return a.rank < b.rank;
     if (by_template && a.volume->template_name != b.volume->template_name)
       return comes_before(a.volume->template_name, b.volume->template_name);
@@ -164,48 +160,32 @@ void volumes_page(const ContextPtr& context) {
     put_listed(json.begin_object(), map, facts, *rows[i].volume);
     json.end_object();
   }
-  context->reply(json.end_array().end_object().take());
+  return json.end_array().end_object().take();
 }
 
-void volume_overview(const ContextPtr& context) {
-  Fields fields(context->json());
-  const Paging paging(fields);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->reports([context, paging](const Context::Reports& reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    const auto found = context->volume(context->argument(0));
-    if (!found.ok()) return context->fail(found.error());
-    const map::Map& map = context->map();
-    const map::Volume& volume = **found;
-    Json json;
-    put_listed(json.begin_object(), map, VolumeFacts(map), volume);
-    put_limits(json, volume.limits);
-    const bool has_trash = map.cluster.feature_level >= map::level_of_trash;
-    json.key("keepDeletedSeconds").number(has_trash ? context->keep_deleted().count() / 1000 : 0);
-    if (const auto group = map.groups.find(volume.group); group != map.groups.end())
-      json.put_number("replication", group->second.copies);
-    const VolumeId key = map::export_key(map, volume.id);
-    put_exports(json.key("exports"), map, {key}, TargetReports(map, *reports));
-    if (const auto share = map.shares.find(key); share != map.shares.end())
-      json.put("share", share->second.name);
-    put_snapshots_of(json, *context, volume.id, paging);
-    if (!context->caller().is_confined()) put_places_of(json, map, volume);
-    context->reply(json.end_object().take());
-  });
+Reply volume_overview(Context& context, SpVolumeOverview request) {
+  SP_AWAIT(const Reports reports, context.reports());
+  SP_CO_TRY(const map::Volume* const found, context.volume(request.volume));
+  const map::Map& map = context.map();
+  const map::Volume& volume = *found;
+  Json json;
+  put_listed(json.begin_object(), map, VolumeFacts(map), volume);
+  put_limits(json, volume.limits);
+  const bool has_trash = map.cluster.feature_level >= map::level_of_trash;
+  json.key("keepDeletedSeconds").number(has_trash ? context.keep_deleted().count() / 1000 : 0);
+  if (const auto group = map.groups.find(volume.group); group != map.groups.end())
+    json.put_number("replication", group->second.copies);
+  const VolumeId key = map::export_key(map, volume.id);
+  put_exports(json.key("exports"), map, {key}, TargetReports(map, reports));
+  if (const auto share = map.shares.find(key); share != map.shares.end())
+    json.put("share", share->second.name);
+  put_snapshots_of(json, context, volume.id, Paging(request.page));
+  if (!context.caller().is_confined()) put_places_of(json, map, volume);
+  co_return json.end_object().take();
 }
 
 }  // namespace
 
-CallRows page_volume_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpVolumesPage", volumes_page, "Return one page of the volumes.",
-       needs(Role::viewer, Scope::tenants)},
-      {"GET", "SpVolumeOverview/{volume}", volume_overview,
-       "Return the state, attachments, exports and disks of a volume, and one page of its "
-       "snapshots.",
-       needs(Role::viewer, Scope::tenants)},
-  };
-  return rows;
-}
+CallRows page_volume_calls() { return {volumes_page, volume_overview}; }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -4,18 +4,15 @@
 
 #include <algorithm>
 
-#include "api/fields.h"
-#include "mgmt/calls.h"
+#include "api/calls/disks.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/planning/views.h"
 #include "mgmt/status/parts.h"
-#include "mgmt/views.h"
 #include "platform/base/client_id.h"
-#include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
-
-using ServiceReports = std::vector<member::ServiceReport>;
 
 constexpr uint64_t request_of_no_disk = 4294967294;
 constexpr uint64_t requests_stale_ms = 2000;  // a report that is older says nothing of now
@@ -32,7 +29,7 @@ struct Untold {
   std::string_view status, why;
 };
 
-const member::ServiceReport* report_by(const ServiceReports& reports, ServiceId id) {
+const member::ServiceReport* report_by(const Reports& reports, ServiceId id) {
   const auto found = std::ranges::find(reports, id, &member::ServiceReport::service);
   return found == reports.end() ? nullptr : &*found;
 }
@@ -120,7 +117,8 @@ void put_state_of_peer(Json& json, ServiceId id, std::string_view status, std::s
   json.put("where", service_text(id)).put("waitsFor", words).end_object();
 }
 
-void reply_all_requests(Context& context, const ServiceReports& reports) {
+Reply all_active_requests(Context& context, AllPeersActiveRequests) {
+  SP_AWAIT(const Reports reports, context.reports());
   const map::Map& map = context.map();
   const auto has_requests = [](ServiceId id) {
     return id.kind == ServiceKind::server || id.kind == ServiceKind::client;
@@ -147,80 +145,63 @@ void reply_all_requests(Context& context, const ServiceReports& reports) {
   }
   std::ranges::stable_sort(told, std::greater<>(), &ToldRequest::age_us);
   for (const ToldRequest& one : told) put_request_of_peer(json, map, one);
-  context.reply(json.end_array().end_object().take());
+  co_return json.end_array().end_object().take();
 }
 
 // Of a client or a disk. An empty list says that nothing waits, so `service` has to have told.
-void reply_requests_of(const ContextPtr& context, ServiceId service, DiskId disk) {
-  context->reports([context, service, disk](Context::Reports reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    const map::Map& map = context->map();
-    const auto row = map.services.find(service);
-    const member::ServiceReport* const report = report_by(*reports, service);
-    if (const auto untold =
-            why_untold(row == map.services.end() ? map::Service() : row->second, report))
-      return context->fail(untold->status == "timeout" ? names::try_again : names::refused,
-                           fmt::format("the {} {}", service_text(service), untold->why));
-    std::vector<ToldRequest> told;
-    for (const member::ServiceReport& other : *reports)
-      if (&other == report || (disk != 0 && other.service.kind == ServiceKind::server &&
-                               other.age_ms <= requests_stale_ms))
-        add_told(told, other);
-    std::erase_if(told, [disk](const ToldRequest& one) {
-      return disk != 0 && one.request->disk != disk &&
-             std::ranges::count(one.request->peers, disk) == 0;
-    });
-    std::ranges::stable_sort(told, std::greater<>(), &ToldRequest::age_us);
-    Json json;
-    json.begin_object().put_number(disk != 0 ? "diskId" : "clientId",
-                                   disk != 0 ? disk : client_of(service.node, service.instance));
-    json.key("requests").begin_array();
-    for (const ToldRequest& one : told) {
-      put_request(json.begin_object(), map, one, true);
-      json.end_object();
-    }
-    context->reply(json.end_array().end_object().take());
+Reply reply_requests_of(Context& context, ServiceId service, DiskId disk) {
+  SP_AWAIT(const Reports reports, context.reports());
+  const map::Map& map = context.map();
+  const auto row = map.services.find(service);
+  const member::ServiceReport* const report = report_by(reports, service);
+  if (const auto untold =
+          why_untold(row == map.services.end() ? map::Service() : row->second, report))
+    co_return Error(untold->status == "timeout" ? Code::transient : Code::refused,
+                    fmt::format("the {} {}", service_text(service), untold->why));
+  std::vector<ToldRequest> told;
+  for (const member::ServiceReport& other : reports)
+    if (&other == report || (disk != 0 && other.service.kind == ServiceKind::server &&
+                             other.age_ms <= requests_stale_ms))
+      add_told(told, other);
+  std::erase_if(told, [disk](const ToldRequest& one) {
+    return disk != 0 && one.request->disk != disk &&
+           std::ranges::count(one.request->peers, disk) == 0;
   });
+  std::ranges::stable_sort(told, std::greater<>(), &ToldRequest::age_us);
+  Json json;
+  json.begin_object().put_number(disk != 0 ? "diskId" : "clientId",
+                                 disk != 0 ? disk : client_of(service.node, service.instance));
+  json.key("requests").begin_array();
+  for (const ToldRequest& one : told) {
+    put_request(json.begin_object(), map, one, true);
+    json.end_object();
+  }
+  co_return json.end_array().end_object().take();
 }
 
-void all_active_requests(const ContextPtr& context) {
-  Fields fields(context->json());
-  fields.number("msecsTimeout", 0, UINT32_MAX);  // nobody is waited for
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->reports([context](Context::Reports reports) {
-    reports.ok() ? reply_all_requests(*context, *reports) : context->fail(reports.error());
-  });
+Reply client_active_requests(Context& context) {
+  SP_TRY(const ClientId client, client_named(context.map(), context.argument(0)));
+  return reply_requests_of(context, context.map().service_of(client), 0);
 }
 
-void client_active_requests(const ContextPtr& context) {
-  const auto number = parse_number(context->argument(0), servers_client - 1);
-  if (!number.ok())
-    return context->fail(names::invalid_param, "client: " + number.error().message());
-  const ServiceId service = context->map().service_of(static_cast<ClientId>(*number));
-  if (!context->map().services.contains(service))
-    return context->fail(names::does_not_exist, fmt::format("client {} does not exist", *number));
-  reply_requests_of(context, service, 0);
-}
-
-void disk_active_requests(const ContextPtr& context) {
-  if (const map::Disk* const disk = disk_argument(*context))
-    reply_requests_of(context, disk->server, disk->id);
+Reply disk_active_requests(Context& context) {
+  SP_TRY(const DiskId disk, disk_named(context.map(), context.argument(0)));
+  return reply_requests_of(context, context.map().disks.at(disk).server, disk);
 }
 
 }  // namespace
 
 CallRows request_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "DiskActiveRequests/{disk}", disk_active_requests,
-       "List the requests for which the disk holds the primary copy, and those that it has not "
-       "acknowledged.",
-       needs(Role::viewer)},
-      {"GET", "ClientActiveRequests/{client}", client_active_requests,
-       "Like DiskActiveRequests, for the requests of one client.", needs(Role::viewer)},
-      {"GET", "AllPeersActiveRequests", all_active_requests,
-       "List the requests in progress at all clients and servers.", needs(Role::viewer)},
-  };
-  return rows;
+  return {
+      {{"GET", "DiskActiveRequests/{disk}",
+        "List the requests for which the disk holds the primary copy, and those that it has not "
+        "acknowledged.",
+        needs(Role::viewer)},
+       disk_active_requests},
+      {{"GET", "ClientActiveRequests/{client}",
+        "Like DiskActiveRequests, for the requests of one client.", needs(Role::viewer)},
+       client_active_requests},
+      all_active_requests};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

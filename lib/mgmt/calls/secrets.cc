@@ -3,18 +3,18 @@
 
 #include <algorithm>
 
-#include "api/fields.h"
+#include "api/calls/security.h"
 #include "cluster/map/host_secrets.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls.h"
-#include "mgmt/sealing.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/planning/sealing.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-void show_secrets(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply show_secrets(Context& context) {
+  const map::Map& map = context.map();
   const map::SealingProgress progress = map::sealing_progress(map);
   Json json;
   json.begin_object().put_boolean("required", progress.is_required);
@@ -33,7 +33,7 @@ void show_secrets(const ContextPtr& context) {
   json.put_boolean("recoveryKey",
                    progress.is_required && std::ranges::all_of(map.secret_keys, is_recoverable));
   json.put("key", progress.is_required ? map::sealing_of(map)->key : "");
-  context->reply(json.put_number("keys", map.secret_keys.size()).end_object().take());
+  return json.put_number("keys", map.secret_keys.size()).end_object().take();
 }
 
 // Sealing must not shut out a host that logs in today.
@@ -41,8 +41,9 @@ Status check_ready_for_sealing(Context& context, const map::SecretKey& key) {
   const map::Map& map = context.map();
   if (map.cluster.feature_level < map::level_of_sealing)
     return Error(
-        Code::refused,
-        "sealed secrets need feature level 9: upgrade all nodes, then 'sp-node raise-level'");
+               Code::refused,
+               "sealed secrets need feature level 9: upgrade all nodes, then 'sp-node raise-level'")
+        .because(Reason::level_too_low);
   for (const auto& [id, service] : map.services) {
     if (!service.up || (id.kind != ServiceKind::mgmt && !map::protocol_of(service))) continue;
     if (wire::enrolled_keys(map, id.node).empty() || !map.node_keys.at(id.node).keyless.empty())
@@ -59,20 +60,17 @@ Status check_ready_for_sealing(Context& context, const map::SecretKey& key) {
                                   (opened.ok() ? "" : ": " + opened.error().message()));
 }
 
-void require_sealed_secrets(const ContextPtr& context) {
-  Fields fields(context->json());
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  context->in_turn([context] {
-    if (map::sealing_of(context->map()) != nullptr) return context->reply_ok();
-    const map::PutSecretKey command = new_secret_key(context->map(), context->host().random);
-    if (const Status ready = check_ready_for_sealing(*context, command.row); !ready.ok())
-      return context->fail(ready.error());
-    context->command(command, [context](uint64_t) { context->reply_ok(); });
-  });
+Reply require_sealed_secrets(Context& context) {
+  SP_CO_CHECK(check_no_members(context));
+  SP_AWAIT_DONE(context.take_turn());
+  if (map::sealing_of(context.map()) != nullptr) co_return context.ok();
+  const map::PutSecretKey command = new_secret_key(context.map(), context.host().random);
+  SP_CO_CHECK(check_ready_for_sealing(context, command.row));
+  SP_AWAIT_RETURN(context.commit(command));
 }
 
-void list_secret_keys(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply list_secret_keys(Context& context) {
+  const map::Map& map = context.map();
   Json json;
   json.begin_object().key("keys").begin_object();
   for (const auto& [id, key] : map.secret_keys) {
@@ -81,47 +79,40 @@ void list_secret_keys(const ContextPtr& context) {
     json.end_object();
   }
   json.end_object().key("serviceKeys").begin_array();
-  for (const auto& [fingerprint, key] : wire::enrolled_keys(map, context->self().node))
+  for (const auto& [fingerprint, key] : wire::enrolled_keys(map, context.self().node))
     json.text(key.text());
-  context->reply(json.end_array().end_object().take());
+  return json.end_array().end_object().take();
 }
 
 // The service opens the key itself, so that nothing wrong gets into the map.
-void recover_secret_key(const ContextPtr& context) {
-  const map::Map& map = context->map();
-  const std::string& id = context->argument(0);
-  Fields fields(context->json());
-  fields.require("keyHolders");
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+Reply recover_secret_key(Context& context, SpSecretKeyRecover request) {
+  const map::Map& map = context.map();
+  const std::string& id = request.key;
   if (!map.secret_keys.contains(id))
-    return context->fail(names::does_not_exist, "the secrets of hosts have no such key");
+    return Error(Code::not_found, "the secrets of hosts have no such key");
   map::Map given;
-  for (const auto& [fingerprint, sealed] : context->json()["keyHolders"].members())
-    given.secret_keys[id].holders[fingerprint] = sealed.text_or_empty();
-  const auto opened = wire::open_keys(given, context->core().options.access.node_keys.get());
+  for (const auto& [fingerprint, sealed] : request.holders.received.members())
+    if (sealed.text() != nullptr) given.secret_keys[id].holders[fingerprint] = *sealed.text();
+  const auto opened = wire::open_keys(given, context.core().options.access.node_keys.get());
   if (!opened.ok() || opened->empty())
-    return context->fail(names::invalid_param,
-                         "keyHolders has nothing that this management service can open");
-  context->command(map::PutSecretKey{map::sealing_of(map)->revision,
-                                     wire::share_key(opened->at(id), wire::secret_readers(map),
-                                                     context->host().random)},
-                   [context](uint64_t) { context->reply_ok(); });
+    return Error(Code::invalid, "keyHolders has nothing that this management service can open");
+  return context.commit(map::PutSecretKey{
+      map::sealing_of(map)->revision,
+      wire::share_key(opened->at(id), wire::secret_readers(map), context.host().random)});
 }
 
 }  // namespace
 
 CallRows secret_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpSecrets", show_secrets, "Show whether the secrets of hosts are sealed.",
-       needs(Role::viewer)},
-      {"POST", "SpSecretsSeal", require_sealed_secrets,
-       "Seal the present and future secrets of hosts.", needs(Role::admin)},
-      {"GET", "SpSecretKeys", list_secret_keys, "List the sealed keys of the secrets of hosts.",
-       needs(Role::admin)},
-      {"POST", "SpSecretKeyRecover/{key}", recover_secret_key,
-       "Give a key of the secrets of hosts back to the nodes.", needs(Role::admin)},
-  };
-  return rows;
+  return {
+      {{"GET", "SpSecrets", "Show whether the secrets of hosts are sealed.", needs(Role::viewer)},
+       show_secrets},
+      {{"POST", "SpSecretsSeal", "Seal the present and future secrets of hosts.",
+        needs(Role::admin)},
+       require_sealed_secrets},
+      {{"GET", "SpSecretKeys", "List the sealed keys of the secrets of hosts.", needs(Role::admin)},
+       list_secret_keys},
+      recover_secret_key};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -4,33 +4,34 @@
 #include <algorithm>
 #include <sstream>
 
-#include "api/fields.h"
+#include "api/calls/shares.h"
 #include "cluster/map/network.h"
 #include "cluster/map/share_options.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls.h"
-#include "mgmt/target_steps.h"
-#include "mgmt/target_views.h"
+#include "mgmt/calls/target_steps.h"
+#include "mgmt/planning/target_views.h"
+#include "mgmt/requests/context.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
 struct ShareSwitch {
   const char* member;
   const char* option;
+  std::optional<bool> ShareSwitches::*wanted;
 };
-constexpr ShareSwitch share_switches[] = {{"readOnly", map::share_option::read_only},
-                                          {"noRootSquash", map::share_option::no_root_squash},
-                                          {"anyPort", map::share_option::any_port}};
+constexpr ShareSwitch share_switches[] = {
+    {"readOnly", map::share_option::read_only, &ShareSwitches::read_only},
+    {"noRootSquash", map::share_option::no_root_squash, &ShareSwitches::no_root_squash},
+    {"anyPort", map::share_option::any_port, &ShareSwitches::any_port}};
 
-const map::Share* share_argument(Context& context) {
-  for (const auto& [volume, share] : context.map().shares)
-    if (share.name == context.argument(0)) return &share;
-  context.fail(names::does_not_exist,
+Result<const map::Share*> share_named(const map::Map& map, const std::string& name) {
+  for (const auto& [volume, share] : map.shares)
+    if (share.name == name) return &share;
+  return Error(Code::not_found,
                fmt::format("share '{}' does not exist; 'sp-share list' shows those that do",
-                           context.argument(0).substr(0, limits::name_bytes_max)));
-  return nullptr;
+                           name.substr(0, limits::name_bytes_max)));
 }
 
 struct ShareState {
@@ -39,7 +40,7 @@ struct ShareState {
 };
 
 ShareState state_of_share(const map::Map& map, const map::Share& share,
-                          const Context::Reports& reports) {
+                          const Result<Reports>& reports) {
   if (share.owner == 0) return {"down", "no sp-nfs is up; start it on the nodes that may serve"};
   if (!reports.ok()) return {"unknown", reports.error().message()};
   ShareState found{"starting", ""};
@@ -62,7 +63,7 @@ ShareState state_of_share(const map::Map& map, const map::Share& share,
 }
 
 void put_share(Json& json, const map::Map& map, const map::Share& share,
-               const Context::Reports& reports) {
+               const Result<Reports>& reports) {
   const ShareState state = state_of_share(map, share, reports);
   const bool v6 = share.ip.find(':') != std::string::npos;
   json.begin_object()
@@ -84,152 +85,124 @@ void put_share(Json& json, const map::Map& map, const map::Share& share,
       .end_object();
 }
 
-// What both a new share and a change can have.
-void read_share_settings(Fields& fields, map::Share& row) {
-  if (fields.has("clients")) row.clients.clear();
-  for (const std::string& text : fields.texts("clients", map::networks_per_host_max)) {
+void set_share_clients(map::Share& row, const std::vector<std::string>& clients, Fields& faults) {
+  row.clients.clear();
+  for (const std::string& text : clients) {
     const auto network = map::Network::parse(text);
     if (!network)
-      fields.fault(
+      faults.fault(
           fmt::format("client '{}' is no network; write 10.0.0.0/24, fd00::/64 or one "
                       "address",
                       text.substr(0, 64)));
     else if (network->prefix > map::share_client_prefix_max && network->prefix != network->bits())
-      fields.fault(
+      faults.fault(
           fmt::format("client '{}': the file server takes prefixes up to {}, and single "
                       "addresses",
                       text, map::share_client_prefix_max));
     else
       row.clients += (row.clients.empty() ? "" : " ") + network->text();
   }
+}
+
+void set_share_switches(map::Share& row, const ShareSwitches& switches) {
   for (const ShareSwitch& one : share_switches) {
-    const auto on = fields.boolean(one.member);
-    if (on && *on) row.options[one.option] = "yes";
-    if (on && !*on) row.options.erase(one.option);
+    if (switches.*one.wanted == true) row.options[one.option] = "yes";
+    if (switches.*one.wanted == false) row.options.erase(one.option);
   }
 }
 
-Result<map::PutShare> new_share(Context& context) {
-  map::PutShare command;
-  map::Share& row = command.row;
-  Fields fields(context.json());
-  for (const char* member : {"name", "volume", "address", "clients"}) fields.require(member);
-  row.name = fields.text("name").value_or("");
-  const auto volume_name = fields.text("volume");
-  if (const auto address = fields.text("address")) {
-    const auto network = map::Network::parse(*address);
-    if (network && network->prefix != 0)
-      row.ip = network->ip(), row.prefix = network->prefix;
-    else
-      fields.fault("address: write 10.0.0.50, 10.0.0.50/24 or fd00::50/64");
-  }
-  read_share_settings(fields, row);
-  const std::string file_system = fields.choice("fileSystem", {"xfs", "ext4"});
-  if (!file_system.empty()) row.options[map::share_option::file_system] = file_system;
-  if (fields.boolean("erase").value_or(false)) row.options[map::share_option::erase] = "yes";
-  command.force = fields.boolean("force").value_or(false);
-  const bool is_trusted = fields.boolean("trustContent").value_or(false);
-  SP_CHECK(fields.finish());
-  SP_TRY(const map::Volume* const volume, context.volume(*volume_name));
+Reply share_create(Context& context, SpShareCreate request, Fields& faults) {
+  map::Share row{.name = request.name};
+  if (const auto network = map::Network::parse(request.address); network && network->prefix != 0)
+    row.ip = network->ip(), row.prefix = network->prefix;
+  else if (faults.object()["address"].text() != nullptr)
+    faults.fault("address: write 10.0.0.50, 10.0.0.50/24 or fd00::50/64");
+  set_share_clients(row, request.clients, faults);
+  SP_CHECK(faults.finish());
+  set_share_switches(row, request.switches);
+  if (!request.file_system.empty())
+    row.options[map::share_option::file_system] = request.file_system;
+  if (request.erase) row.options[map::share_option::erase] = "yes";
+  SP_TRY(const map::Volume* const volume, context.volume(request.volume));
   // Both exist only from feature level 9 on, at which every node knows the option.
   const bool needs_trust = context.map().cluster.node_keys_required || !volume->tenant.empty();
-  if (needs_trust && !is_trusted && !row.options.contains(map::share_option::erase))
+  if (needs_trust && !request.trust_content && !request.erase)
     row.options[map::share_option::only_empty] = "yes";
-  const uint64_t least = file_system == "xfs" ? map::xfs_bytes_min : map::share_bytes_min;
+  const uint64_t least = request.file_system == "xfs" ? map::xfs_bytes_min : map::share_bytes_min;
   if (volume->size_bytes < least)
     return Error(Code::invalid, fmt::format("volume '{}' is too small for its file system; make it "
                                             "{} MiB at least",
-                                            *volume_name, least >> 20));
+                                            request.volume, least >> 20));
   row.volume = volume->id;
   row.options[map::share_option::id] = fmt::format("{:016x}", context.host().random.number());
-  return command;
+  return context.commit_and_confirm(map::PutShare{.row = row, .force = request.force});
 }
 
-void shares_list(const ContextPtr& context) {
-  context->reports([context](const Context::Reports& reports) {
-    std::map<std::string_view, const map::Share*> by_name;
-    for (const auto& [volume, share] : context->map().shares) by_name[share.name] = &share;
-    Json json;
-    json.begin_array();
-    for (const auto& [name, share] : by_name) put_share(json, context->map(), *share, reports);
-    context->reply(json.end_array().take());
-  });
+Reply shares_list(Context& context) {
+  SP_AWAIT_VALUE(const Result<Reports> reports, context.reports());
+  std::map<std::string_view, const map::Share*> by_name;
+  for (const auto& [volume, share] : context.map().shares) by_name[share.name] = &share;
+  Json json;
+  json.begin_array();
+  for (const auto& [name, share] : by_name) put_share(json, context.map(), *share, reports);
+  co_return json.end_array().take();
 }
 
-void share_describe(const ContextPtr& context) {
-  context->reports([context](const Context::Reports& reports) {
-    const map::Share* const share = share_argument(*context);
-    if (share == nullptr) return;
-    Json json;
-    put_share(json, context->map(), *share, reports);
-    context->reply(json.take());
-  });
+Reply share_describe(Context& context) {
+  SP_AWAIT_VALUE(const Result<Reports> reports, context.reports());
+  SP_CO_TRY(const map::Share* const share, share_named(context.map(), context.argument(0)));
+  Json json;
+  put_share(json, context.map(), *share, reports);
+  co_return json.take();
 }
 
-void share_create(const ContextPtr& context) {
-  const auto command = new_share(*context);
-  if (!command.ok()) return context->fail(command.error());
-  context->command_and_confirm(*command);
+Reply share_update(Context& context, SpShareUpdate request, Fields& faults) {
+  SP_AWAIT_DONE(context.take_turn());
+  SP_CO_TRY(const map::Share* const share, share_named(context.map(), request.share));
+  map::PutShare command{.row = *share, .create = false};
+  if (request.clients) set_share_clients(command.row, *request.clients, faults);
+  SP_CO_CHECK(faults.finish());
+  set_share_switches(command.row, request.switches);
+  SP_AWAIT_RETURN(context.commit_and_confirm(command));
 }
 
-void share_update(const ContextPtr& context) {
-  context->in_turn([context] {
-    const map::Share* const share = share_argument(*context);
-    if (share == nullptr) return;
-    map::PutShare command{.row = *share, .create = false};
-    Fields fields(context->json());
-    read_share_settings(fields, command.row);
-    if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-    context->command_and_confirm(command);
-  });
-}
-
-void share_move(const ContextPtr& context) {
-  const map::Share* const share = share_argument(*context);
-  if (share == nullptr) return;
-  Fields fields(context->json());
-  const auto node = fields.number("node", 1, UINT16_MAX);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
+Reply share_move(Context& context, SpShareMove request, Fields& faults) {
+  SP_TRY(const map::Share* const share, share_named(context.map(), request.share));
+  SP_CHECK(faults.finish());
   map::MoveExport command{share->volume, 0};
-  if (node) {
-    const auto id = static_cast<NodeId>(*node);
-    if (id != *node || !context->map().nodes.contains(id))
-      return context->fail(names::does_not_exist, fmt::format("node {} does not exist", *node));
+  if (const NodeId id = request.node; id != 0) {
+    if (!context.map().nodes.contains(id))
+      return Error(Code::not_found, fmt::format("node {} does not exist", id));
     command.to = map::target_client(map::Protocol::nfs, id);
-    if (!target_is_up(context->map(), map::Protocol::nfs, command.to))
-      return context->fail(names::refused,
-                           fmt::format("sp-nfs is not up on node {}; start it there", id));
+    if (!target_is_up(context.map(), map::Protocol::nfs, command.to))
+      return Error(Code::refused, fmt::format("sp-nfs is not up on node {}; start it there", id));
   }
-  context->command_and_confirm(command);
+  return context.commit_and_confirm(command);
 }
 
-void share_delete(const ContextPtr& context) {
-  const map::Share* const share = share_argument(*context);
-  if (share == nullptr) return;
-  const VolumeId key = share->volume;
-  if (!context->map().remote_exports.contains(key))
-    return context->command_and_confirm(map::DeleteExport{key});
-  run_steps(context, {{{"", [key](Context&) { return decided(map::DeleteExport{key}); }}}}, {key},
-            [context](const TargetReports&) { context->reply_ok(); });
+Reply share_delete(Context& context) {
+  SP_TRY(const map::Share* const share, share_named(context.map(), context.argument(0)));
+  const map::DeleteExport command{share->volume};
+  if (!context.map().remote_exports.contains(share->volume))
+    return context.commit_and_confirm(command);
+  return commit_target_change(context, {{step_of(command)}, {share->volume}});
 }
 
 }  // namespace
 
 CallRows share_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpSharesList", shares_list,
-       "List the shares with their node, their state and the reason why a share is not served, as "
-       "sp-share(8) shows them.",
-       needs(Role::viewer)},
-      {"GET", "SpShareDescribe/{share}", share_describe, "Describe one share.",
-       needs(Role::viewer)},
-      {"POST", "SpShareCreate", share_create, "Create a share.", needs(Role::operator_)},
-      {"POST", "SpShareUpdate/{share}", share_update, "Change a share.", needs(Role::operator_)},
-      {"POST", "SpShareMove/{share}", share_move,
-       "Move a share to the node in the argument \"node\".", needs(Role::operator_)},
-      {"POST", "SpShareDelete/{share}", share_delete, "Delete a share.", needs(Role::operator_)},
-  };
-  return rows;
+  return {
+      {{"GET", "SpSharesList",
+        "List the shares with their node, their state and the reason why a share is not served, as "
+        "sp-share(8) shows them.",
+        needs(Role::viewer)},
+       shares_list},
+      {{"GET", "SpShareDescribe/{share}", "Describe one share.", needs(Role::viewer)},
+       share_describe},
+      {{"POST", "SpShareDelete/{share}", "Delete a share.", needs(Role::operator_)}, share_delete},
+      share_create,
+      share_update,
+      share_move};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

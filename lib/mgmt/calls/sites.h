@@ -2,14 +2,11 @@
 // cluster.
 #pragma once
 #include "backup/volumecare/site_config.h"
-#include "mgmt/calls.h"
+#include "mgmt/requests/context.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 Result<Sites> sites_in(const map::Map& map);
 Result<Site> site_named(const map::Map& map, const std::string& name);
-// Sets keys of a bucket, which is made where it is not. `then` runs when that is agreed.
-void set_in_bucket(const ContextPtr& context, const map::SetBucket& set,
-                   std::function<void()> then);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -1,15 +1,16 @@
 // Calls about the system that this cluster is a member of (sp-system(7)).
 #include <fmt/format.h>
 
-#include "api/fields.h"
+#include "api/calls/system.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/planning/forms.h"
 #include "mgmt/status/parts.h"
-#include "mgmt/system/forms.h"
 #include "mgmt/system/keeper.h"
 #include "mgmt/system/passing.h"
 #include "mgmt/system/peers.h"
 #include "mgmt/system/ties.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -20,29 +21,26 @@ constexpr int list_tries_max = 20;
 using NextList = std::function<Result<map::MemberList>()>;
 
 // The keeper changes the list too. So `next` runs again if the list has changed meanwhile.
-void change_members(const ContextPtr& context, const NextList& next,
-                    const std::function<void()>& then, int tries = list_tries_max) {
-  const auto list = next();
-  if (!list.ok() && list.error().code() == Code::unreachable)
-    return context->fail(names::cluster_unreachable, list.error().message());
-  if (!list.ok()) return context->fail(list.error());
-  const map::MemberList& before = context->map().system_members;
-  if (*list == before || context->json()["dryRun"].boolean_or_false()) return then();
-  context->command_or(
-      map::change_between(before, *list), [then](uint64_t) { then(); },
-      [=](const Error& error) {
-        if (error.code() != Code::stale || tries == 1) return false;
-        context->wait([] { return false; }, list_retry_pause,
-                      [=](bool) { change_members(context, next, then, tries - 1); });
-        return true;
-      });
+Task<Status> change_members(Context& context, bool is_dry_run, NextList next) {
+  for (int tries = 1;; ++tries) {
+    const auto list = next();
+    if (!list.ok()) co_return member_error(list.error());
+    const map::MemberList& before = context.map().system_members;
+    if (*list == before || is_dry_run) co_return {};
+    SP_AWAIT(const auto proposed, context.try_propose(map::change_between(before, *list)));
+    if (!proposed.refusal) co_return {};
+    if (proposed.refusal->code() != Code::stale || tries == list_tries_max)
+      co_return context.explain(*proposed.refusal);
+    SP_AWAIT_CHECK(context.wait([] { return false; }, list_retry_pause));
+  }
 }
 
 Result<map::MemberCard> usable_card(Context& context) {
   if (context.map().cluster.feature_level < map::level_of_systems)
     return Error(Code::refused, fmt::format("a member of a system needs feature level {}: upgrade "
                                             "all nodes, and run 'sp-node raise-level'",
-                                            map::level_of_systems));
+                                            map::level_of_systems))
+        .because(Reason::level_too_low);
   map::MemberCard card = own_card(context.map());
   const NodeId node = context.core().options.self.node;
   if (!context.core().options.access.links ||
@@ -54,7 +52,7 @@ Result<map::MemberCard> usable_card(Context& context) {
 }
 
 Status check_all_answer(Context& context) {
-  const Courier& courier = context.core().system->courier();
+  const Courier& courier = context.core().shared<SystemKeeper>().courier();
   for (const auto* peer : map::peers_of(context.map().system_members, context.map().cluster.id)) {
     if (!courier.is_unreachable(*peer)) continue;
     std::string text = unreachable_text(*peer, courier.trouble_of(*peer));
@@ -66,25 +64,25 @@ Status check_all_answer(Context& context) {
 }
 
 // `is_recorded`: an epoch has the change. Otherwise the members go on with it by themselves.
-void reply_changed(const ContextPtr& context, const std::string& name, bool is_recorded) {
+std::string members_changed(Context& context, const std::string& name, bool is_recorded) {
   Json json;
   json.begin_object().put_boolean("ok", true).put("name", name);
   json.put_boolean("recorded", is_recorded).key("waitsFor").begin_array();
-  const map::Map& map = context->map();
+  const map::Map& map = context.map();
   for (const auto* peer : map::peers_of(map.system_members, map.cluster.id))
-    if (peer->name != name && is_silent(context->core(), peer->id)) json.text(peer->name);
-  context->reply(json.end_array().end_object().take());
+    if (peer->name != name && is_silent(context.core(), peer->id)) json.text(peer->name);
+  return json.end_array().end_object().take();
 }
 
-void system_show(const ContextPtr& context) {
+Reply system_show(Context& context) {
   Json json;
-  put_members(json.begin_object(), *context);
-  context->reply(json.end_object().take());
+  put_members(json.begin_object(), context);
+  return json.end_object().take();
 }
 
-void system_card(const ContextPtr& context) {
-  const auto card = usable_card(*context);
-  card.ok() ? context->reply(card_json(*card)) : context->fail(card.error());
+Reply system_card(Context& context) {
+  SP_TRY(const map::MemberCard card, usable_card(context));
+  return card_json(card);
 }
 
 Result<map::MemberList> list_with(Context& context, const map::MemberCard& card) {
@@ -99,7 +97,8 @@ Result<map::MemberList> list_with(Context& context, const map::MemberCard& card)
   }
   const auto membership = [&] { return context.host().random.number() | 1; };
   const map::MemberList list = map::founded(context.map().system_members, own, membership());
-  auto next = map::added(list, own.id, context.core().system->shown(), card, membership());
+  auto next =
+      map::added(list, own.id, context.core().shared<SystemKeeper>().shown(), card, membership());
   if (next.ok()) SP_CHECK(map::check_list(*next));
   if (next.ok() ? map::epoch_of(*next) > map::epoch_of(list)
                 : next.error().code() == Code::transient)
@@ -107,54 +106,38 @@ Result<map::MemberList> list_with(Context& context, const map::MemberCard& card)
   return next;
 }
 
-void system_add(const ContextPtr& context) {
-  Fields fields(context->json());
-  fields.require("card");
-  const auto name = fields.text("as");
-  const bool is_dry_run = fields.boolean("dryRun").value_or(false);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  auto card = read_card(context->json()["card"]);
-  if (!card.ok()) return context->fail(card.error());
-  card->name = name.value_or(card->name);
-  change_members(
-      context, [context, card = *card] { return list_with(*context, card); },
-      [context, card = *card, is_dry_run] {
-        const map::MemberList& list = context->map().system_members;
-        const auto row = list.find(card.id);
-        const bool is_listed = row != list.end() && row->second.is_listed();
-        Json json;
-        json.begin_object().put_boolean("ok", true);
-        json.put("name", is_listed ? row->second.name : card.name);
-        if (!is_dry_run) json.key("invitation").raw(list_json(list));
-        context->reply(json.end_object().take());
-      });
+Reply system_add(Context& context, SpSystemAdd request) {
+  SP_CO_TRY(map::MemberCard card, read_card(request.card));
+  card.name = request.name.value_or(card.name);
+  SP_AWAIT_CHECK(
+      change_members(context, request.dry_run, [&] { return list_with(context, card); }));
+  const map::MemberList& list = context.map().system_members;
+  const auto row = list.find(card.id);
+  const bool is_listed = row != list.end() && row->second.is_listed();
+  Json json;
+  json.begin_object().put_boolean("ok", true);
+  json.put("name", is_listed ? row->second.name : card.name);
+  if (!request.dry_run) json.key("invitation").raw(list_json(list));
+  co_return json.end_object().take();
 }
 
-void system_join(const ContextPtr& context) {
-  Fields fields(context->json());
-  fields.require("invitation");
-  const bool is_dry_run = fields.boolean("dryRun").value_or(false);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const auto invitation = read_list(context->json()["invitation"]);
-  if (!invitation.ok()) return context->fail(invitation.error());
-  if (!context->may_wait()) return;
-  const ClusterId self = context->map().cluster.id;
-  const auto next = [context, list = *invitation]() -> Result<map::MemberList> {
-    SP_TRY(const map::MemberCard own, usable_card(*context));
-    return map::joined(context->map().system_members, own, list);
+Reply system_join(Context& context, SpSystemJoin request) {
+  SP_CO_TRY(const map::MemberList invitation, read_list(request.invitation));
+  SP_CO_CHECK(context.check_may_wait());
+  const auto next = [&]() -> Result<map::MemberList> {
+    SP_TRY(const map::MemberCard own, usable_card(context));
+    return map::joined(context.map().system_members, own, invitation);
   };
-  change_members(context, next, [context, self, is_dry_run, list = *invitation] {
-    const std::string name = list.at(self).name;
-    if (is_dry_run) return reply_changed(context, name, false);
-    const auto state = [context, self] { return context->map().system_members.at(self).state; };
-    context->wait([state] { return state() != map::MemberState::joining; }, spread_within,
-                  [context, state, name](bool is_over) {
-                    if (state() == map::MemberState::left)
-                      return context->fail(names::refused,
-                                           "the system has withdrawn this invitation");
-                    reply_changed(context, name, is_over);
-                  });
-  });
+  SP_AWAIT_CHECK(change_members(context, request.dry_run, next));
+  const ClusterId self = context.map().cluster.id;
+  const std::string& name = invitation.at(self).name;
+  if (request.dry_run) co_return members_changed(context, name, false);
+  const auto state = [&] { return context.map().system_members.at(self).state; };
+  SP_AWAIT(const bool is_over,
+           context.wait([&] { return state() != map::MemberState::joining; }, spread_within));
+  if (state() == map::MemberState::left)
+    co_return Error(Code::refused, "the system has withdrawn this invitation");
+  co_return members_changed(context, name, is_over);
 }
 
 Status check_end(Context& context, const map::SystemMember& member, bool is_lost, bool force,
@@ -169,7 +152,7 @@ Status check_end(Context& context, const map::SystemMember& member, bool is_lost
   if (is_own)
     return Error(Code::refused,
                  fmt::format("'{0}' is this cluster: use 'sp-system leave {0}'", member.name));
-  const bool answers = !context.core().system->courier().is_unreachable(member);
+  const bool answers = !context.core().shared<SystemKeeper>().courier().is_unreachable(member);
   if (force || !member.stays() || (!answers && !is_joining)) return {};
   return Error(
       Code::refused,
@@ -179,111 +162,112 @@ Status check_end(Context& context, const map::SystemMember& member, bool is_lost
                   is_joining ? "has not joined yet" : "has answered in the last few seconds"));
 }
 
-void end_member(const ContextPtr& context, bool is_lost, const TiesOfPeers& ties) {
-  Fields fields(context->json());
-  const bool force = is_lost && fields.boolean("force").value_or(false);
-  const bool is_dry_run = fields.boolean("dryRun").value_or(false);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const ClusterId self = context->map().cluster.id;
-  const map::MemberList& list = context->map().system_members;
-  const map::SystemMember* const found = find_member(list, context->argument(0));
+Reply end_member(Context& context, SpSystemForget request, bool is_lost, TiesOfPeers ties) {
+  const ClusterId self = context.map().cluster.id;
+  const map::MemberList& list = context.map().system_members;
+  const map::SystemMember* const found = find_member(list, request.member);
   if (found == nullptr || map::peers_of(list, self).empty())
-    return context->fail(names::does_not_exist,
-                         fmt::format("'{}' is no member of a system with this cluster: see "
-                                     "'sp-system list'",
-                                     context->argument(0).substr(0, 200)));
-  if (!context->may_wait()) return;
-  const auto is_over = [context, id = found->id, membership = found->membership] {
-    const auto row = context->map().system_members.find(id);
-    return row == context->map().system_members.end() || row->second.membership != membership ||
+    co_return Error(Code::not_found,
+                    fmt::format("'{}' is no member of a system with this cluster: see "
+                                "'sp-system list'",
+                                request.member.substr(0, 200)));
+  SP_CO_CHECK(context.check_may_wait());
+  const std::string name = found->name;
+  const auto is_over = [&context, id = found->id, membership = found->membership] {
+    const auto row = context.map().system_members.find(id);
+    return row == context.map().system_members.end() || row->second.membership != membership ||
            !row->second.is_listed();
   };
-  const auto next = [=, id = found->id]() -> Result<map::MemberList> {
-    const map::MemberList& now = context->map().system_members;
+  const auto next = [&, id = found->id]() -> Result<map::MemberList> {
+    const map::MemberList& now = context.map().system_members;
     if (is_over()) return now;
     // The system may know nothing of its invitation, and then never answers.
     if (!is_lost && id == self && now.at(id).state == map::MemberState::joining &&
-        !check_all_answer(*context).ok())
+        !check_all_answer(context).ok())
       return map::dismissed(now, self);
-    SP_CHECK(check_end(*context, now.at(id), is_lost, force, ties));
+    SP_CHECK(check_end(context, now.at(id), is_lost, request.force, ties));
     return map::marked(now, self, id, is_lost);
   };
-  change_members(context, next, [=, name = found->name] {
-    const bool can_end = !is_dry_run && check_all_answer(*context).ok();
-    context->wait(is_over, can_end ? spread_within : io::Duration::zero(),
-                  [context, name](bool is_recorded) { reply_changed(context, name, is_recorded); });
-  });
+  SP_AWAIT_CHECK(change_members(context, request.dry_run, next));
+  const bool can_end = !request.dry_run && check_all_answer(context).ok();
+  SP_AWAIT(const bool is_recorded,
+           context.wait(is_over, can_end ? spread_within : io::Duration::zero()));
+  co_return members_changed(context, name, is_recorded);
 }
 
-void system_leave(const ContextPtr& context) {
-  ask_for_ties(context, [context](const TiesOfPeers& ties) { end_member(context, false, ties); });
+Reply system_leave(Context& context, SpSystemLeave request, Fields& faults) {
+  SP_AWAIT(const TiesOfPeers ties, ask_all_peers(context, TiesStep()));
+  SP_CO_CHECK(faults.finish());
+  SP_AWAIT_RETURN(
+      end_member(context, {.member = request.member, .dry_run = request.dry_run}, false, ties));
 }
 
-void system_forget(const ContextPtr& context) { end_member(context, true, {}); }
+Reply system_forget(Context& context, SpSystemForget request) {
+  return end_member(context, std::move(request), true, {});
+}
 
-void system_news(const ContextPtr& context) {
-  const auto& claim = context->request().member;
+// This call and the next one carry messages that mgmt/system declares.
+Reply system_news(Context& context) {
+  const auto& claim = context.request().member;
   if (!claim || !claim->role.empty())
-    return context->fail(names::refused, "only the management service of a member sends news");
-  context->core().system->answer_news(context);
+    return Error(Code::refused, "only the management service of a member sends news");
+  return context.core().shared<SystemKeeper>().answer_news(*claim, context.json());
 }
 
-void system_step(const ContextPtr& context) {
-  const auto& claim = context->request().member;
+Reply system_step(Context& context) {
+  const auto& claim = context.request().member;
   if (!claim || !claim->role.empty())
-    return context->fail(names::refused, "only the management service of a member asks for steps");
-  run_step(context->argument(0), {context->core().shared_from_this(), claim->cluster,
-                                  context->json(), [context](Result<std::string> json) {
-                                    if (json.ok()) return context->reply(std::move(json).value());
-                                    context->fail_command(json.error());
-                                  }});
+    co_return Error(Code::refused, "only the management service of a member asks for steps");
+  SP_AWAIT_VALUE(auto answer,
+                 run_step(context.core(), claim->cluster, context.argument(0), context.json()));
+  if (!answer.ok()) co_return context.explain(answer.error());
+  co_return std::move(*answer);
 }
 
-void system_names(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply system_names(Context& context) {
+  const map::Map& map = context.map();
   Json json;
   json.begin_array();
   for (const auto& [name, row] : map.shadows) {
     json.begin_object().put("name", name).put("alsoIn", member_name(map, row.other));
-    json.put_boolean("here", context->volume_names().find(map, name) != nullptr).end_object();
+    json.put_boolean("here", context.volume_names().find(map, name) != nullptr).end_object();
   }
-  context->reply(json.end_array().take());
+  return json.end_array().take();
 }
 
-void system_name_clear(const ContextPtr& context) {
-  if (const Status status = Fields(context->json()).finish(); !status.ok())
-    return context->fail(status.error());
-  context->command(map::ChangeShadows{.removed = {context->argument(0)}},
-                   [context](uint64_t) { context->reply_ok(); });
+Reply system_name_clear(Context& context) {
+  SP_CHECK(check_no_members(context));
+  return context.commit(map::ChangeShadows{.removed = {context.argument(0)}});
 }
 
 }  // namespace
 
 CallRows system_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpSystem", system_show, "List the members of the system, with their last summaries.",
-       needs(Role::viewer)},
-      {"GET", "SpSystemCard", system_card,
-       "Return the public facts that a system needs in order to add this cluster.",
-       needs(Role::viewer)},
-      {"POST", "SpSystemAdd", system_add, "Add a cluster to the system, and return its invitation.",
-       needs(Role::admin)},
-      {"POST", "SpSystemJoin", system_join, "Join the system that has invited this cluster.",
-       needs(Role::admin)},
-      {"POST", "SpSystemLeave/{member}", system_leave, "Take a member out of the system.",
-       needs(Role::admin)},
-      {"POST", "SpSystemForget/{member}", system_forget,
-       "Permanently remove a member that is lost.", needs(Role::admin)},
-      {"POST", "SpSystemNews", system_news,
-       "Exchange the member list and a summary with another member.", needs(Role::admin)},
-      {"POST", "SpSystemStep/{step}", system_step,
-       "Answer another member about the directory, guests or a move.", needs(Role::admin)},
-      {"GET", "SpSystemNames", system_names,
-       "List the names that were seen both here and in another member.", needs(Role::viewer)},
-      {"POST", "SpSystemNameClear/{name}", system_name_clear,
-       "Let such a name mean the volume of another member again.", needs(Role::operator_)},
+  return {
+      {{"GET", "SpSystem", "List the members of the system, with their last summaries.",
+        needs(Role::viewer)},
+       system_show},
+      {{"GET", "SpSystemCard",
+        "Return the public facts that a system needs in order to add this cluster.",
+        needs(Role::viewer)},
+       system_card},
+      system_add,
+      system_join,
+      system_leave,
+      system_forget,
+      {{"POST", "SpSystemNews", "Exchange the member list and a summary with another member.",
+        needs(Role::admin)},
+       system_news},
+      {{"POST", "SpSystemStep/{step}",
+        "Answer another member about the directory, guests or a move.", needs(Role::admin)},
+       system_step},
+      {{"GET", "SpSystemNames", "List the names that were seen both here and in another member.",
+        needs(Role::viewer)},
+       system_names},
+      {{"POST", "SpSystemNameClear/{name}",
+        "Let such a name mean the volume of another member again.", needs(Role::operator_)},
+       system_name_clear},
   };
-  return rows;
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -4,45 +4,32 @@
 #include <algorithm>
 #include <set>
 
-#include "api/fields.h"
+#include "api/calls/targets.h"
 #include "api/findings.h"
 #include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls.h"
-#include "mgmt/scope.h"
-#include "mgmt/target_steps.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/calls/target_steps.h"
+#include "mgmt/planning/scope.h"
+#include "mgmt/requests/context.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
 // A host that has just logged out is still in the newest report.
 constexpr auto sessions_end_within = std::chrono::seconds(2);
 
-struct ExportWish {
-  std::vector<VolumeId> volumes;
-  std::vector<std::string> hosts;  // as the map spells them
-  bool all_hosts = false, force = false;
-  std::optional<std::string> group;
-  std::optional<bool> read_only;
-  std::optional<uint16_t> physical_block_bytes;
-};
-
-// What export and unexport have in common. Ends the reading of `fields`.
-Status read_export_wish(Context& context, Fields& fields, ExportWish& wish) {
-  const auto names = fields.texts("volumes", map::exports_per_group_max);
-  if (names.empty()) fields.fault("volumes: name at least one");
-  const auto hosts = fields.texts("hosts", map::hosts_per_export_max);
-  wish.all_hosts = fields.boolean("allHosts").value_or(false);
-  wish.force = fields.boolean("force").value_or(false);
-  SP_CHECK(fields.finish());
-  for (const std::string& name : names) {
+// Yields the keys of the exports, and spells the hosts as the map does. Each occurs once.
+Result<std::vector<VolumeId>> resolve_exports(Context& context, ExportAccess& wish) {
+  std::vector<VolumeId> keys;
+  for (const std::string& name : wish.volumes) {
     SP_TRY(const VolumeId key, export_key_named(context, name));
     if (!holds_export(context.map(), context.caller(), key))
       return Error(Code::refused, fmt::format("'{}' is an image: create a volume from it", name));
-    if (std::ranges::count(wish.volumes, key) == 0) wish.volumes.push_back(key);
+    if (std::ranges::count(keys, key) == 0) keys.push_back(key);
   }
-  for (const std::string& name : hosts) {
+  for (const std::string& name : std::exchange(wish.hosts, {})) {
     const map::TargetHost* const host = find_host(context.map(), name);
     if (host == nullptr || !sees_target_host(context.map(), context.caller(), *host))
       return Error(Code::not_found,
@@ -50,7 +37,7 @@ Status read_export_wish(Context& context, Fields& fields, ExportWish& wish) {
                                name.substr(0, map::target_name_bytes_max)));
     if (std::ranges::count(wish.hosts, host->name) == 0) wish.hosts.push_back(host->name);
   }
-  return {};
+  return keys;
 }
 
 std::string quoted_volume(const map::Map& map, VolumeId volume) {
@@ -70,7 +57,7 @@ Result<std::string> only_group(const map::Map& map, const std::vector<std::strin
   return Error(Code::invalid, "name the group that is to serve it: " + some_of(fitting));
 }
 
-Decision decide_export(const map::Map& map, const ExportWish& wish, VolumeId volume) {
+Decision decide_export(const map::Map& map, const SpTargetExport& wish, VolumeId volume) {
   map::PutExport put{volume, wish.group, wish.hosts};
   if (wish.all_hosts) put.open = true;
   put.read_only = wish.read_only;
@@ -112,7 +99,7 @@ Status check_is_export(const map::Map& map, VolumeId volume) {
                                           quoted_volume(map, volume), exported_text(map, volume)));
 }
 
-Decision decide_unexport(const map::Map& map, const ExportWish& wish, VolumeId volume) {
+Decision decide_unexport(const map::Map& map, const ExportAccess& wish, VolumeId volume) {
   SP_CHECK(check_is_export(map, volume));
   if (wish.hosts.empty() && !wish.all_hosts) return decided(map::DeleteExport{volume});
   map::PutExport put{.volume = volume, .remove_hosts = wish.hosts};
@@ -122,7 +109,7 @@ Decision decide_unexport(const map::Map& map, const ExportWish& wish, VolumeId v
 
 // Whether the host of this session has the export now, and would not have it afterwards. An NVMe
 // controller has all exports of its group that its host may use, once it has a queue for I/O.
-bool session_would_lose(const map::Map& map, const ExportWish& wish, const map::Export& row,
+bool session_would_lose(const map::Map& map, const ExportAccess& wish, const map::Export& row,
                         const wire::TargetSession& session) {
   const auto portal = map.portals.find(session.portal);
   const bool reaches = protocol_of_export(map, row) == map::Protocol::nvmf
@@ -139,9 +126,9 @@ bool session_would_lose(const map::Map& map, const ExportWish& wish, const map::
 }
 
 // Empty: nobody would, as far as the reports tell.
-std::string who_would_lose(const map::Map& map, const ExportWish& wish,
-                           const TargetReports& reports) {
-  for (const VolumeId volume : wish.volumes) {
+std::string who_would_lose(const map::Map& map, const ExportAccess& wish,
+                           const std::vector<VolumeId>& volumes, const TargetReports& reports) {
+  for (const VolumeId volume : volumes) {
     const auto row = map.exports.find(volume);
     if (row == map.exports.end()) continue;
     for (const auto& [service, report] : reports.all())
@@ -153,15 +140,6 @@ std::string who_would_lose(const map::Map& map, const ExportWish& wish,
               quoted_volume(map, volume), session.host, session.peer);
   }
   return "";
-}
-
-Steps steps_for_each(const ExportWish& wish,
-                     Decision (*decide)(const map::Map&, const ExportWish&, VolumeId)) {
-  const auto shared = std::make_shared<const ExportWish>(wish);
-  Steps steps;
-  for (const VolumeId volume : wish.volumes)
-    steps.list.push_back({"", [=](Context& turn) { return decide(turn.map(), *shared, volume); }});
-  return steps;
 }
 
 // What keeps hosts from using these exports, beside what their rows say.
@@ -182,19 +160,17 @@ void put_troubles(Json& json, const map::Map& map, const std::vector<VolumeId>& 
 }
 
 // `moves`: JSON, or empty.
-void run_and_show(const ContextPtr& context, Steps steps, const std::vector<VolumeId>& volumes,
-                  const std::string& moves = "") {
-  run_steps(context, std::move(steps), volumes, [=](const TargetReports& reports) {
-    const map::Map& map = context->map();
-    Json json;
-    json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
-    put_exports(json.key("exports"), map, volumes, reports);
-    // They may name any volume.
-    put_troubles(json, map, context->caller().is_confined() ? std::vector<VolumeId>() : volumes,
-                 reports);
-    if (!moves.empty()) json.key("moves").raw(moves);
-    context->reply(json.end_object().take());
-  });
+Reply apply_and_show_exports(Context& context, TargetChange change, std::string moves = "") {
+  SP_AWAIT(const Reports all, apply_target_change(context, change));
+  const map::Map& map = context.map();
+  const TargetReports reports(map, all);
+  Json json;
+  json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
+  put_exports(json.key("exports"), map, change.volumes, reports);
+  if (context.caller().is_confined()) change.volumes.clear();  // troubles may name any volume
+  put_troubles(json, map, change.volumes, reports);
+  if (!moves.empty()) json.key("moves").raw(moves);
+  co_return json.end_object().take();
 }
 
 // Without an instance: the owner if it is on that node, else the best one there.
@@ -225,97 +201,75 @@ std::string export_moves_json(const map::Map& map, const std::vector<map::Export
   return json.end_array().take();
 }
 
-void target_export(const ContextPtr& context) {
-  Fields fields(context->json());
-  ExportWish wish;
-  wish.group = fields.text("group");
-  if (wish.group == "") fields.fault("group must not be empty");
-  wish.read_only = fields.boolean("readOnly");
-  if (const auto bytes = fields.number("physicalBlock", 512, 4096)) {
-    if (*bytes != 512 && *bytes != 4096) fields.fault("physicalBlock must be 512 or 4096");
-    wish.physical_block_bytes = static_cast<uint16_t>(*bytes);
+Reply target_export(Context& context, SpTargetExport request) {
+  TargetChange change;
+  SP_CO_TRY(change.volumes, resolve_exports(context, request));
+  for (const VolumeId key : change.volumes)
+    change.steps.push_back(
+        {[&request, key](Context& turn) { return decide_export(turn.map(), request, key); }});
+  SP_AWAIT_RETURN(apply_and_show_exports(context, std::move(change)));
+}
+
+Reply target_unexport(Context& context, SpTargetUnexport request) {
+  TargetChange change;
+  SP_CO_TRY(change.volumes, resolve_exports(context, request));
+  for (const VolumeId key : change.volumes) {
+    SP_CO_CHECK(check_is_export(context.map(), key));
+    change.steps.push_back(
+        {[&request, key](Context& turn) { return decide_unexport(turn.map(), request, key); }});
   }
-  if (const Status read = read_export_wish(*context, fields, wish); !read.ok())
-    return context->fail(read.error());
-  run_and_show(context, steps_for_each(wish, decide_export), wish.volumes);
+  SP_CO_CHECK(context.check_may_wait());
+  std::string user;
+  SP_AWAIT_CHECK(watch_targets(context, sessions_end_within, [&](const TargetReports& reports) {
+    if (!request.force) user = who_would_lose(context.map(), request, change.volumes, reports);
+    return user.empty();
+  }));
+  if (!user.empty()) co_return Error(Code::refused, user);
+  SP_AWAIT_RETURN(apply_and_show_exports(context, std::move(change)));
 }
 
-void target_unexport(const ContextPtr& context) {
-  Fields fields(context->json());
-  ExportWish wish;
-  Status status = read_export_wish(*context, fields, wish);
-  for (const VolumeId volume : wish.volumes)
-    if (status.ok()) status = check_is_export(context->map(), volume);
-  if (!status.ok()) return context->fail(status.error());
-  if (!context->may_wait()) return;
-  const auto user = [context, wish](const TargetReports& reports) {
-    return wish.force ? "" : who_would_lose(context->map(), wish, reports);
-  };
-  watch_targets(
-      context, sessions_end_within, [user](const auto& reports) { return user(reports).empty(); },
-      [context, wish, user](const TargetReports& reports) {
-        const std::string why = user(reports);
-        if (!why.empty()) return context->fail(names::refused, why);
-        run_and_show(context, steps_for_each(wish, decide_unexport), wish.volumes);
-      });
+Reply target_move(Context& context, SpTargetMove request) {
+  SP_TRY(const VolumeId key, export_key_named(context, request.volume));
+  const TargetStep step{[key, to = request.to](Context& turn) {
+    return decide_move(turn.map(), key, to.node, to.instance);
+  }};
+  return apply_and_show_exports(context, {{step}, {key}});
 }
 
-void target_move(const ContextPtr& context) {
-  Fields fields(context->json());
-  const auto node = static_cast<NodeId>(fields.number("node", 1, limits::nodes_max).value_or(0));
-  const auto instance = static_cast<uint8_t>(
-      fields.number("instance", 1, map::targets_per_node_max(map::Protocol::nvmf)).value_or(0));
-  if (instance != 0 && !fields.has("node")) fields.fault("instance needs node");
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const auto found = export_key_named(*context, context->argument(0));
-  if (!found.ok()) return context->fail(found.error());
-  const VolumeId volume = *found;
-  const auto decide = [=](Context& turn) {
-    return decide_move(turn.map(), volume, node, instance);
-  };
-  run_and_show(context, {{{"", decide}}}, {volume});
-}
-
-void target_balance_plan(const ContextPtr& context) {
-  context->reply(export_moves_json(context->map(), map::balance_exports(context->map())));
+Reply target_balance_plan(Context& context) {
+  return export_moves_json(context.map(), map::balance_exports(context.map()));
 }
 
 // What has gone elsewhere since the plan was made stays there.
-void target_balance(const ContextPtr& context) {
-  Fields fields(context->json());
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const std::vector<map::ExportMove> moves = map::balance_exports(context->map());
-  Steps steps;
-  std::vector<VolumeId> volumes;
+Reply target_balance(Context& context) {
+  SP_CHECK(check_no_members(context));
+  const std::vector<map::ExportMove> moves = map::balance_exports(context.map());
+  TargetChange change;
   for (const map::ExportMove& move : moves) {
-    volumes.push_back(move.volume);
-    steps.list.push_back({"", [move](Context& turn) {
-                            return map::owner_of(turn.map(), move.volume) == move.from
-                                       ? decided(map::MoveExport{move.volume, move.to})
-                                       : is_so_already();
-                          }});
+    change.volumes.push_back(move.volume);
+    change.steps.push_back({[move](Context& turn) {
+      return map::owner_of(turn.map(), move.volume) == move.from
+                 ? decided(map::MoveExport{move.volume, move.to})
+                 : is_so_already();
+    }});
   }
-  run_and_show(context, std::move(steps), volumes, export_moves_json(context->map(), moves));
+  return apply_and_show_exports(context, std::move(change),
+                                export_moves_json(context.map(), moves));
 }
 
 }  // namespace
 
 CallRows target_export_calls() {
-  static constexpr Call rows[] = {
-      {"POST", "SpTargetExport", target_export,
-       "Export volumes or snapshots, or add hosts to their exports.",
-       needs(Role::volumes, Scope::tenants)},
-      {"POST", "SpTargetUnexport", target_unexport, "Delete exports, or remove hosts from them.",
-       needs(Role::volumes, Scope::tenants)},
-      {"POST", "SpTargetMove/{volume}", target_move,
-       "Move an export or an NFS share to another service.", needs(Role::operator_)},
-      {"GET", "SpTargetBalance", target_balance_plan,
-       "List the moves that would spread the exports and shares evenly over the services.",
-       needs(Role::viewer)},
-      {"POST", "SpTargetBalance", target_balance,
-       "Carry out the moves that GET SpTargetBalance lists.", needs(Role::operator_)},
-  };
-  return rows;
+  return {{{"GET", "SpTargetBalance",
+            "List the moves that would spread the exports and shares evenly over the services.",
+            needs(Role::viewer)},
+           target_balance_plan},
+          {{"POST", "SpTargetBalance", "Carry out the moves that GET SpTargetBalance lists.",
+            needs(Role::operator_)},
+           target_balance},
+          target_export,
+          target_unexport,
+          target_move};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -5,11 +5,11 @@
 #include "api/fields.h"
 #include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls.h"
-#include "mgmt/scope.h"
-#include "mgmt/target_views.h"
+#include "mgmt/planning/scope.h"
+#include "mgmt/planning/target_views.h"
+#include "mgmt/requests/context.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -38,11 +38,11 @@ void put_session(Json& json, const map::Map& map, ClientId service,
   json.end_object();
 }
 
-void target_groups(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply target_groups(Context& context) {
+  const map::Map& map = context.map();
   std::map<std::string, uint64_t> exports;
   for (const auto& [volume, row] : map.exports)
-    if (holds_export(map, context->caller(), volume)) ++exports[row.group];
+    if (holds_export(map, context.caller(), volume)) ++exports[row.group];
   Json json;
   json.begin_array();
   for (const auto& [name, group] : map.target_groups) {
@@ -56,11 +56,11 @@ void target_groups(const ContextPtr& context) {
       up += map::target_is_up(map, group.protocol, home) ? 1 : 0;
     json.put_number("exports", exports[name]).put_number("servicesUp", up).end_object();
   }
-  context->reply(json.end_array().take());
+  return json.end_array().take();
 }
 
-void target_portals(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply target_portals(Context& context) {
+  const map::Map& map = context.map();
   Json json;
   json.begin_array();
   for (const auto& [address, row] : map.portals) {
@@ -73,19 +73,19 @@ void target_portals(const ContextPtr& context) {
     json.put_number("holderNode", service_of_client(row.holder).node);
     json.put_boolean("fixed", row.fixed).end_object();
   }
-  context->reply(json.end_array().take());
+  return json.end_array().take();
 }
 
-void target_hosts(const ContextPtr& context) {
-  const map::Map& map = context->map();
+Reply target_hosts(Context& context) {
+  const map::Map& map = context.map();
   std::map<uint32_t, uint64_t> exports;
   for (const auto& [volume, row] : map.exports)
     for (const uint32_t number : row.hosts)
-      if (holds_export(map, context->caller(), volume)) ++exports[number];
+      if (holds_export(map, context.caller(), volume)) ++exports[number];
   Json json;
   json.begin_array();
   for (const auto& [name, row] : map.target_hosts) {
-    if (!sees_target_host(map, context->caller(), row)) continue;
+    if (!sees_target_host(map, context.caller(), row)) continue;
     json.begin_object().put("name", name);
     json.put("protocol", map::name_of(map::protocol_of_host(name))).key("networks").begin_array();
     std::istringstream words(row.networks);
@@ -97,64 +97,64 @@ void target_hosts(const ContextPtr& context) {
                                                                        : "both");
     json.put_number("exports", exports[row.number]).end_object();
   }
-  context->reply(json.end_array().take());
+  return json.end_array().take();
 }
 
-void target_exports(const ContextPtr& context) {
-  context->reports([context](Context::Reports reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    const map::Map& map = context->map();
-    std::vector<VolumeId> volumes;
-    for (const auto& [volume, row] : map.exports)
-      if (holds_export(map, context->caller(), volume)) volumes.push_back(volume);
-    Json json;
-    put_exports(json, map, volumes, TargetReports(map, *reports));
-    context->reply(json.take());
-  });
-}
-
-void target_sessions(const ContextPtr& context) {
-  context->reports([context](Context::Reports reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    const TargetReports targets(context->map(), *reports);
-    Json json;
-    json.begin_array();
-    for (const auto& [service, report] : targets.all())
-      for (const wire::TargetSession& session : report->news.target.sessions)
-        put_session(json, context->map(), service, session);
-    context->reply(json.end_array().take());
-  });
-}
-
-void target_base_name(const ContextPtr& context) {
+Reply target_exports(Context& context) {
+  SP_AWAIT(const Reports reports, context.reports());
+  const map::Map& map = context.map();
+  std::vector<VolumeId> volumes;
+  for (const auto& [volume, row] : map.exports)
+    if (holds_export(map, context.caller(), volume)) volumes.push_back(volume);
   Json json;
-  json.begin_object().put("name", map::base_name(context->map()));
-  context->reply(json.end_object().take());
+  put_exports(json, map, volumes, TargetReports(map, reports));
+  co_return json.take();
+}
+
+Reply target_sessions(Context& context) {
+  SP_AWAIT(const Reports reports, context.reports());
+  const TargetReports targets(context.map(), reports);
+  Json json;
+  json.begin_array();
+  for (const auto& [service, report] : targets.all())
+    for (const wire::TargetSession& session : report->news.target.sessions)
+      put_session(json, context.map(), service, session);
+  co_return json.end_array().take();
+}
+
+Reply target_base_name(Context& context) {
+  Json json;
+  json.begin_object().put("name", map::base_name(context.map()));
+  return json.end_object().take();
 }
 
 }  // namespace
 
 CallRows target_list_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpTargetGroups", target_groups, "List the target groups.",
-       needs(Role::viewer, Scope::tenants)},
-      {"GET", "SpTargetPortals", target_portals,
-       "List the portals (the addresses where hosts connect), each with the service that normally "
-       "has the address and the service that currently has it.",
-       needs(Role::viewer)},
-      {"GET", "SpTargetHosts", target_hosts, "List the hosts, without their secrets.",
-       needs(Role::viewer, Scope::tenants)},
-      {"GET", "SpTargetExports", target_exports,
-       "List the exports, each with its owner (the service to which it is assigned) and whether "
-       "the owner serves it.",
-       needs(Role::viewer, Scope::tenants)},
-      {"GET", "SpTargetSessions", target_sessions,
-       "List the sessions of the connected hosts, for both NVMe/TCP and iSCSI.",
-       needs(Role::viewer)},
-      {"GET", "SpTargetBaseName", target_base_name,
-       "Return the base name, which is the prefix of all iSCSI target names.", needs(Role::viewer)},
-  };
-  return rows;
+  return {
+      {{"GET", "SpTargetGroups", "List the target groups.", needs(Role::viewer, Scope::tenants)},
+       target_groups},
+      {{"GET", "SpTargetPortals",
+        "List the portals (the addresses where hosts connect), each with the service that normally "
+        "has the address and the service that currently has it.",
+        needs(Role::viewer)},
+       target_portals},
+      {{"GET", "SpTargetHosts", "List the hosts, without their secrets.",
+        needs(Role::viewer, Scope::tenants)},
+       target_hosts},
+      {{"GET", "SpTargetExports",
+        "List the exports, each with its owner (the service to which it is assigned) and whether "
+        "the owner serves it.",
+        needs(Role::viewer, Scope::tenants)},
+       target_exports},
+      {{"GET", "SpTargetSessions",
+        "List the sessions of the connected hosts, for both NVMe/TCP and iSCSI.",
+        needs(Role::viewer)},
+       target_sessions},
+      {{"GET", "SpTargetBaseName",
+        "Return the base name, which is the prefix of all iSCSI target names.",
+        needs(Role::viewer)},
+       target_base_name}};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -1,53 +1,34 @@
 // Calls that change target groups, their portals, and the hosts that may come there.
 #include <fmt/format.h>
 
-#include "api/fields.h"
-#include "api/target_words.h"
+#include "api/calls/targets.h"
 #include "cluster/map/network.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls.h"
-#include "mgmt/target_steps.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/calls/target_steps.h"
+#include "mgmt/requests/context.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-void change_targets(const ContextPtr& context, Fields& fields, Steps steps) {
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  run_steps(context, std::move(steps), {},
-            [context](const TargetReports&) { context->reply_ok(); });
-}
-
-Step step_of(const map::Command& command) {
-  return {"", [command](Context&) { return decided(command); }};
-}
-
-std::string required_text(Fields& fields, std::string_view key) {
-  fields.require(key);
-  return fields.text(key).value_or("");
-}
-
-PortalWords portal_in(Fields& fields, const std::optional<std::string>& text) {
-  if (!text) return {};
-  const auto words = parse_portal(*text);
-  if (!words.ok()) fields.fault(words.error().message());
-  return words.ok() ? *words : PortalWords();
+Reply commit_target_step(Context& context, TargetStep step) {
+  return commit_target_change(context, {.steps = {std::move(step)}});
 }
 
 // Ports and services go by the protocol of the group. The state refuses one that is unknown.
-Step portal_step(const std::string& group, const PortalWords& words, ServiceWords home,
-                 bool fixed) {
-  return {"", [=](Context& context) {
-            const auto row = context.map().target_groups.find(group);
-            const map::Protocol protocol = row == context.map().target_groups.end()
-                                               ? map::Protocol::nvmf
-                                               : row->second.protocol;
-            const ClientId client =
-                home.node == 0 ? 0 : map::target_client(protocol, home.node, home.instance);
-            return decided(map::AddPortal{group, words.ip,
-                                          words.port != 0 ? words.port : default_port(protocol),
-                                          words.prefix, client, fixed});
-          }};
+TargetStep portal_step(const std::string& group, const PortalWords& words, TargetPlace home,
+                       bool fixed) {
+  return {[=](Context& context) {
+    const auto row = context.map().target_groups.find(group);
+    const map::Protocol protocol =
+        row == context.map().target_groups.end() ? map::Protocol::nvmf : row->second.protocol;
+    const ClientId client =
+        home.node == 0 ? 0 : map::target_client(protocol, home.node, home.instance);
+    return decided(map::AddPortal{group, words.ip,
+                                  words.port != 0 ? words.port : default_port(protocol),
+                                  words.prefix, client, fixed});
+  }};
 }
 
 // Without a port: the only one of that IP.
@@ -76,103 +57,71 @@ Decision decide_host(const map::Map& map, map::PutTargetHost put) {
   return decided(put);
 }
 
-void put_host(const ContextPtr& context, bool create) {
-  Fields fields(context->json());
-  map::PutTargetHost put{required_text(fields, "name"), create};
-  put.user = fields.text("user");
-  put.secret = fields.text("secret");
-  put.target_user = fields.text("targetUser");
-  put.target_secret = fields.text("targetSecret");
-  put.add_networks = fields.texts("addNetworks", map::networks_per_host_max);
-  put.remove_networks = fields.texts("removeNetworks", map::networks_per_host_max);
-  if (map::protocol_of_host(put.name) == map::Protocol::nvmf) {
-    if (!put.user.value_or("").empty() || !put.target_user.value_or("").empty())
-      fields.fault("NVMe has no users: a host proves itself by its name and its secret");
-    for (const auto* secret : {&put.secret, &put.target_secret}) {
-      const Status sound = secret->value_or("").empty() ? Status() : check_nvme_secret(**secret);
-      if (!sound.ok()) fields.fault(sound.error().message());
-    }
+Reply put_host(Context& context, map::PutTargetHost put, bool create) {
+  put.create = create;
+  return commit_target_step(context,
+                            {[put](Context& turn) { return decide_host(turn.map(), put); }});
+}
+
+Reply target_base_name_set(Context& context, SpTargetBaseName request) {
+  return commit_target_step(context, step_of(map::NameTargets{request.name}));
+}
+
+Reply target_group_add(Context& context, SpTargetGroupAdd request) {
+  const auto protocol = request.protocol == "iscsi" ? map::Protocol::iscsi : map::Protocol::nvmf;
+  TargetChange change{.steps = {step_of(map::AddTargetGroup{request.name, protocol})},
+                      .undo = map::DeleteTargetGroup{request.name}};
+  for (const std::string& address : request.addresses) {
+    SP_TRY(const PortalWords words, parse_portal(address));
+    change.steps.push_back(portal_step(request.name, words, {}, false));
   }
-  change_targets(context, fields,
-                 {{{"", [put](Context& turn) { return decide_host(turn.map(), put); }}}});
+  return commit_target_change(context, std::move(change));
 }
 
-void target_base_name_set(const ContextPtr& context) {
-  Fields fields(context->json());
-  change_targets(context, fields, {{step_of(map::NameTargets{required_text(fields, "name")})}});
+Reply target_group_delete(Context& context) {
+  SP_CHECK(check_no_members(context));
+  return commit_target_step(context, step_of(map::DeleteTargetGroup{context.argument(0)}));
 }
 
-void target_group_add(const ContextPtr& context) {
-  Fields fields(context->json());
-  const std::string name = required_text(fields, "name");
-  fields.require("protocol");
-  const bool iscsi = fields.choice("protocol", {"nvmf", "iscsi"}) == "iscsi";
-  Steps steps{
-      {step_of(map::AddTargetGroup{name, iscsi ? map::Protocol::iscsi : map::Protocol::nvmf})},
-      map::DeleteTargetGroup{name}};
-  for (const std::string& address : fields.texts("addresses", map::portals_per_group_max))
-    steps.list.push_back(portal_step(name, portal_in(fields, address), {}, false));
-  change_targets(context, fields, std::move(steps));
+Reply target_portal_add(Context& context, SpTargetPortalAdd request) {
+  SP_TRY(const PortalWords words, parse_portal(request.address));
+  if (request.home.instance == 0) request.home.instance = 1;
+  return commit_target_step(context,
+                            portal_step(request.group, words, request.home, request.fixed));
 }
 
-void target_group_delete(const ContextPtr& context) {
-  Fields fields(context->json());
-  change_targets(context, fields, {{step_of(map::DeleteTargetGroup{context->argument(0)})}});
-}
-
-void target_portal_add(const ContextPtr& context) {
-  Fields fields(context->json());
-  const std::string group = required_text(fields, "group");
-  fields.require("address");
-  const PortalWords words = portal_in(fields, fields.text("address"));
-  const auto node = fields.number("node", 1, limits::nodes_max);
-  const auto instance =
-      fields.number("instance", 1, map::targets_per_node_max(map::Protocol::nvmf));
-  if (instance && !fields.has("node")) fields.fault("instance needs node");
-  const ServiceWords home{static_cast<NodeId>(node.value_or(0)),
-                          static_cast<uint8_t>(instance.value_or(1))};
-  const bool fixed = fields.boolean("fixed").value_or(false);
-  change_targets(context, fields, {{portal_step(group, words, home, fixed)}});
-}
-
-void target_portal_delete(const ContextPtr& context) {
-  Fields fields(context->json());
-  fields.require("address");
-  const PortalWords words = portal_in(fields, fields.text("address"));
+Reply target_portal_delete(Context& context, SpTargetPortalDelete request) {
+  SP_TRY(const PortalWords words, parse_portal(request.address));
   const auto decide = [words](Context& turn) { return decide_portal_deletion(turn.map(), words); };
-  change_targets(context, fields, {{{"", decide}}});
+  return commit_target_step(context, {decide});
 }
 
-void target_host_add(const ContextPtr& context) { put_host(context, true); }
-void target_host_update(const ContextPtr& context) { put_host(context, false); }
+Reply target_host_add(Context& context, SpTargetHostAdd request) {
+  return put_host(context, request.host, true);
+}
 
-void target_host_delete(const ContextPtr& context) {
-  Fields fields(context->json());
-  const std::string name = required_text(fields, "name");
-  const map::TargetHost* const host = find_host(context->map(), name);
-  change_targets(context, fields,
-                 {{step_of(map::DeleteTargetHost{host != nullptr ? host->name : name})}});
+Reply target_host_update(Context& context, SpTargetHostUpdate request) {
+  return put_host(context, request.host, false);
+}
+
+Reply target_host_delete(Context& context, SpTargetHostDelete request) {
+  if (const auto* const host = find_host(context.map(), request.name)) request.name = host->name;
+  return commit_target_step(context, step_of(map::DeleteTargetHost{request.name}));
 }
 
 }  // namespace
 
 CallRows target_portal_calls() {
-  static constexpr Call rows[] = {
-      {"POST", "SpTargetGroupAdd", target_group_add, "Create a target group.",
-       needs(Role::operator_)},
-      {"POST", "SpTargetGroupDelete/{group}", target_group_delete,
-       "Delete a target group and its portals.", needs(Role::operator_)},
-      {"POST", "SpTargetPortalAdd", target_portal_add, "Add a portal to a target group.",
-       needs(Role::operator_)},
-      {"POST", "SpTargetPortalDelete", target_portal_delete, "Delete a portal.",
-       needs(Role::operator_)},
-      {"POST", "SpTargetHostAdd", target_host_add, "Add a host.", needs(Role::operator_)},
-      {"POST", "SpTargetHostUpdate", target_host_update, "Change a host.", needs(Role::operator_)},
-      {"POST", "SpTargetHostDelete", target_host_delete, "Delete a host.", needs(Role::operator_)},
-      {"POST", "SpTargetBaseName", target_base_name_set, "Set the base name.",
-       needs(Role::operator_)},
-  };
-  return rows;
+  return {{{"POST", "SpTargetGroupDelete/{group}", "Delete a target group and its portals.",
+            needs(Role::operator_)},
+           target_group_delete},
+          target_group_add,
+          target_portal_add,
+          target_portal_delete,
+          target_host_add,
+          target_host_update,
+          target_host_delete,
+          target_base_name_set};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -3,29 +3,19 @@
 
 #include <algorithm>
 
-#include "api/fields.h"
+#include "api/calls/lists.h"
+#include "api/calls/templates.h"
 #include "cluster/map/first_sets.h"
-#include "mgmt/calls.h"
-#include "mgmt/erasure.h"
-#include "mgmt/policy.h"
-#include "mgmt/room.h"
-#include "mgmt/scope.h"
-#include "mgmt/space_check.h"
-#include "mgmt/views.h"
+#include "mgmt/calls/arguments.h"
+#include "mgmt/planning/erasure.h"
+#include "mgmt/planning/room.h"
+#include "mgmt/planning/scope.h"
+#include "mgmt/planning/views.h"
+#include "mgmt/requests/space_check.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
-
-const map::Template* template_argument(Context& context) {
-  const auto at = context.map().templates.find(context.argument(0));
-  if (at != context.map().templates.end() &&
-      sees_template(context.map(), context.caller(), at->first))
-    return &at->second;
-  context.fail(names::does_not_exist,
-               fmt::format("template '{}' does not exist", context.argument(0).substr(0, 200)));
-  return nullptr;
-}
 
 void put_template(Json& json, const map::Map& map, const map::Template& row) {
   json.begin_object();
@@ -42,30 +32,25 @@ void put_template(Json& json, const map::Map& map, const map::Template& row) {
   json.end_object();
 }
 
-// The members that creating and updating share, into `row`.
-void read_policy(Fields& fields, const map::Map& map, map::Template& row) {
-  for (auto& [key, place] : {std::pair<const char*, std::string*>{"placeAll", &row.place_all},
-                             {"placeTail", &row.place_tail},
-                             {"placeHead", &row.place_head}}) {
-    auto name = fields.name(key, NameKind::placement_group);
-    if (!name) continue;
-    if (map.placement_groups.count(*name) == 0)
-      fields.missing(fmt::format("{}: placement group '{}' does not exist", key, *name));
-    *place = *name;
+void apply_template_settings(const TemplateSettings& settings, const map::Map& map,
+                             map::Template& row, Fields& faults) {
+  const auto place = [&](const char* key, const std::string& group, std::string& into) {
+    if (group.empty()) return;
+    if (!map.placement_groups.contains(group))
+      faults.missing(fmt::format("{}: placement group '{}' does not exist", key, group));
+    into = group;
+  };
+  place("placeAll", settings.place_all, row.place_all);
+  place("placeTail", settings.place_tail.value_or(""), row.place_tail);
+  place("placeHead", settings.place_head.value_or(""), row.place_head);
+  if (settings.copies && settings.copies != row.copies) {
+    row.copies = static_cast<uint8_t>(*settings.copies);
+    row.min_copies = std::min<uint8_t>(row.copies, 2);
   }
-  const uint8_t copies_before = row.copies;
-  row.copies = static_cast<uint8_t>(
-      fields.number("replication", 1, limits::copies_max).value_or(row.copies));
-  if (row.copies != copies_before) row.min_copies = std::min<uint8_t>(row.copies, 2);
-  row.min_copies =
-      static_cast<uint8_t>(fields.number("minCopies", 1, row.copies).value_or(row.min_copies));
-  row.size_bytes = fields.size("size").value_or(row.size_bytes);
-  row.limits = LimitsWish(fields).on(row.limits);
-  if (fields.boolean("reuseServer").value_or(false))
-    fields.fault("reuseServer: copies are never put on one server on purpose; leave it out");
-  if (!fields.tags("tags").empty()) fields.fault("tags: templates have none; tag volumes");
-  if (!fields.text("parent").value_or("").empty())
-    fields.fault("parent: a template cannot name a snapshot yet");
+  if (const auto count = faults.number("minCopies", 1, row.copies))
+    row.min_copies = static_cast<uint8_t>(*count);
+  row.size_bytes = settings.size_bytes.value_or(row.size_bytes);
+  row.limits = settings.limits.on(row.limits);
 }
 
 // Bytes of all disks of a placement group, as their servers report them.
@@ -155,131 +140,101 @@ SpaceCheck check_of_placing(const std::string& name, map::Template row, bool for
   return {fmt::format("the data of template '{}' cannot go there", name), judge, force};
 }
 
-void templates_list(const ContextPtr& context) {
+Reply templates_list(Context& context) {
   Json json;
   json.begin_array();
-  for (const auto& [name, row] : context->map().templates)
-    if (sees_template(context->map(), context->caller(), name))
-      put_template(json, context->map(), row);
+  for (const auto& [name, row] : context.map().templates)
+    if (sees_template(context.map(), context.caller(), name))
+      put_template(json, context.map(), row);
   json.end_array();
-  context->reply(json.take());
+  return json.take();
 }
 
-void templates_status(const ContextPtr& context) {
-  context->reports([context](Context::Reports reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    context->count_usage([context, reports = std::move(reports).value()](const Usage& stored) {
-      const DiskUsage usage = disk_usage(reports);
-      const Codings codings = codings_of(context->map(), reports);
-      Json json;
-      json.begin_array();
-      for (const auto& [name, row] : context->map().templates)
-        if (sees_template(context->map(), context->caller(), name))
-          put_status(json, *context, row, usage, stored, codings);
-      json.end_array();
-      context->reply(json.take());
-    });
-  });
-}
-
-void template_describe(const ContextPtr& context) {
-  const map::Template* row = template_argument(*context);
-  if (row == nullptr) return;
+Reply templates_status(Context& context, VolumeTemplatesStatus) {
+  SP_AWAIT(const Reports reports, context.reports());
+  SP_AWAIT_VALUE(const Usage stored, context.count_usage());
+  const DiskUsage usage = disk_usage(reports);
+  const Codings codings = codings_of(context.map(), reports);
   Json json;
-  put_template(json, context->map(), *row);
-  context->reply(json.take());
+  json.begin_array();
+  for (const auto& [name, row] : context.map().templates)
+    if (sees_template(context.map(), context.caller(), name))
+      put_status(json, context, row, usage, stored, codings);
+  json.end_array();
+  co_return json.take();
 }
 
-void template_create(const ContextPtr& context) {
-  context->in_turn([context] {
-    map::PutTemplate put;
-    put.create = true;
-    Fields fields(context->json());
-    fields.require("name");
-    fields.require("placeAll");
-    put.row.name = fields.name("name", NameKind::template_).value_or("");
-    // Left out: the number follows the number of disks.
-    put.set_count =
-        static_cast<uint32_t>(fields.number("diskSets", 1, limits::sets_per_group_max).value_or(0));
-    read_policy(fields, context->map(), put.row);
-    if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-    // The beacons check this too, but only from feature level 9 on.
-    const Status placed = map::check_first_placement(context->map(), put.row);
-    if (!placed.ok() && !context->map().templates.contains(put.row.name))
-      return context->fail(placed.error());
-    context->command_and_confirm(put);
-  });
+Reply template_describe(Context& context) {
+  SP_TRY(const map::Template* row, template_named(context, context.argument(0)));
+  Json json;
+  put_template(json, context.map(), *row);
+  return json.take();
 }
 
-void template_update(const ContextPtr& context) {
-  context->in_turn([context] {
-    const map::Template* row = template_argument(*context);
-    if (row == nullptr) return;
-    map::PutTemplate put;
-    put.create = false;
-    put.row = *row;
-    put.name_before = row->name;
-    Fields fields(context->json());
-    if (auto rename = fields.name("rename", NameKind::template_)) put.row.name = *rename;
-    read_policy(fields, context->map(), put.row);
-    const bool propagate = fields.boolean("propagate").value_or(false);
-    // Placement always follows the template.
-    const bool limits = fields.has("iops") || fields.has("bw") || fields.has("limitType") ||
-                        fields.has("guaranteedIops");
-    const bool alone = context->json().members().size() == 1 && !context->careful();
-    const bool limit_volumes = propagate && (limits || alone);
-    const uint32_t level = context->map().cluster.feature_level;
-    if (limit_volumes && level < map::level_of_moves)
-      fields.fault(
-          fmt::format("propagate: limits of all volumes of a template need feature level "
-                      "{}; this cluster has {}",
-                      map::level_of_moves, level));
-    if (put.row.copies != row->copies)
-      fields.fault(
-          "replication of a template that has disk sets cannot change; create another template");
-    const bool force = read_force(fields);
-    if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-    // A service that was replaced may still get its change agreed, after one that its successor
-    // made: what that one set must not be put back.
-    const auto propose = [context, put, read = *row, limit_volumes, level] {
-      if (limit_volumes)
-        context->command(map::ChangeTemplate{read, put.row}, [context, put](uint64_t) {
-          context->command_and_confirm(map::LimitVolumes{put.row.name});
-        });
-      else if (level >= 2)
-        context->command_and_confirm(map::ChangeTemplate{read, put.row});
-      else
-        context->command_and_confirm(put);
-    };
-    if (is_placed_alike(*row, put.row)) return propose();
-    check_space(context, check_of_placing(row->name, put.row, force), propose);
-  });
+Reply template_create(Context& context, VolumeTemplateCreate request, Fields& faults) {
+  SP_AWAIT_DONE(context.take_turn());
+  map::PutTemplate put;
+  put.row.name = request.name;
+  put.set_count = request.disk_sets;
+  apply_template_settings(request.settings, context.map(), put.row, faults);
+  SP_CO_CHECK(faults.finish());
+  // The beacons check this too, but only from feature level 9 on.
+  if (!context.map().templates.contains(put.row.name))
+    SP_CO_CHECK(map::check_first_placement(context.map(), put.row));
+  SP_AWAIT_RETURN(context.commit_and_confirm(put));
 }
 
-void template_delete(const ContextPtr& context) {
-  const map::Template* row = template_argument(*context);
-  if (row == nullptr) return;
-  context->command(map::DeleteTemplate{row->name}, [context](uint64_t) { context->reply_ok(); });
+Reply template_update(Context& context, VolumeTemplateUpdate request, Fields& faults) {
+  SP_AWAIT_DONE(context.take_turn());
+  SP_CO_TRY(const map::Template* found, template_named(context, request.name));
+  const map::Template before = *found;
+  map::Template after = before;
+  after.name = request.rename.value_or(before.name);
+  apply_template_settings(request.settings, context.map(), after, faults);
+  // Placement always follows the template.
+  const bool alone = faults.object().members().size() == 1 && !context.careful();
+  const bool limit_volumes = request.propagate && (!request.settings.limits.empty() || alone);
+  const uint32_t level = context.map().cluster.feature_level;
+  if (limit_volumes && level < map::level_of_moves)
+    faults.fault(
+        fmt::format("propagate: limits of all volumes of a template need feature level "
+                    "{}; this cluster has {}",
+                    map::level_of_moves, level));
+  if (after.copies != before.copies)
+    faults.fault(
+        "replication of a template that has disk sets cannot change; create another template");
+  SP_CO_CHECK(faults.finish());
+  if (!is_placed_alike(before, after))
+    SP_AWAIT_CHECK(check_space(context, check_of_placing(before.name, after, request.force)));
+  if (level < 2)
+    SP_AWAIT_RETURN(context.commit_and_confirm(map::PutTemplate{after, 0, false, before.name}));
+  // A service that was replaced may still get its change agreed, after one that its successor
+  // made: what that one set must not be put back.
+  const map::ChangeTemplate change{before, after};
+  if (!limit_volumes) SP_AWAIT_RETURN(context.commit_and_confirm(change));
+  SP_AWAIT_CHECK(context.propose(change));
+  SP_AWAIT_RETURN(context.commit_and_confirm(map::LimitVolumes{after.name}));
+}
+
+Reply template_delete(Context& context) {
+  SP_TRY(const map::Template* row, template_named(context, context.argument(0)));
+  return context.commit(map::DeleteTemplate{row->name});
 }
 
 }  // namespace
 
 CallRows template_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "VolumeTemplatesList", templates_list, "List the templates.",
-       needs(Role::viewer, Scope::tenants)},
-      {"GET", "VolumeTemplatesStatus", templates_status,
-       "Report the volumes and the space of each template.", needs(Role::viewer, Scope::platforms)},
-      {"GET", "VolumeTemplateDescribe/{template}", template_describe, "Describe one template.",
-       needs(Role::viewer, Scope::tenants)},
-      {"POST", "VolumeTemplateCreate", template_create, "Create a template.",
-       needs(Role::operator_)},
-      {"POST", "VolumeTemplateUpdate/{template}", template_update, "Change a template.",
-       needs(Role::operator_)},
-      {"POST", "VolumeTemplateDelete/{template}", template_delete, "Delete a template.",
-       needs(Role::operator_)},
-  };
-  return rows;
+  return {
+      {{"GET", "VolumeTemplatesList", "List the templates.", needs(Role::viewer, Scope::tenants)},
+       templates_list},
+      templates_status,
+      {{"GET", "VolumeTemplateDescribe/{template}", "Describe one template.",
+        needs(Role::viewer, Scope::tenants)},
+       template_describe},
+      template_create,
+      template_update,
+      {{"POST", "VolumeTemplateDelete/{template}", "Delete a template.", needs(Role::operator_)},
+       template_delete}};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

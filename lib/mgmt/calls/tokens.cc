@@ -3,22 +3,20 @@
 
 #include <set>
 
-#include "api/fields.h"
+#include "api/calls/tenants.h"
 #include "cluster/map/network.h"
-#include "mgmt/admission.h"
-#include "mgmt/calls.h"
+#include "mgmt/calls/target_steps.h"
 #include "mgmt/calls/tenants.h"
-#include "mgmt/gate.h"
-#include "mgmt/prefixes.h"
-#include "mgmt/scope.h"
+#include "mgmt/planning/admission.h"
+#include "mgmt/planning/scope.h"
+#include "mgmt/requests/context.h"
+#include "mgmt/requests/gate.h"
 #include "mgmt/system/host_tokens.h"
-#include "mgmt/target_steps.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-constexpr size_t token_networks_max = 64;
 constexpr uint64_t default_grace_s = 86400;
 constexpr auto nodes_know_within = std::chrono::seconds(1);
 constexpr auto token_file_read_within = std::chrono::seconds(2);
@@ -64,20 +62,20 @@ void put_token(Json& json, const Context& context, map::Token row, const Gate::U
   json.put("lastFrom", row.used_from).end_object();
 }
 
-void tokens_list(const ContextPtr& context) {
-  const auto& tokens = context->map().tokens;
-  const auto& gate = context->core().options.access.gate;
+Reply tokens_list(Context& context) {
+  const auto& tokens = context.map().tokens;
+  const auto& gate = context.core().options.access.gate;
   const Gate::Uses uses = gate ? gate->uses() : Gate::Uses();
   Json json;
   json.begin_array();
-  if (tokens.empty()) put_token(json, *context, map::first_token(tokens), uses);
-  for (const auto& [id, row] : tokens) put_token(json, *context, row, uses);
-  context->reply(json.end_array().take());
+  if (tokens.empty()) put_token(json, context, map::first_token(tokens), uses);
+  for (const auto& [id, row] : tokens) put_token(json, context, row, uses);
+  return json.end_array().take();
 }
 
-void who_am_i(const ContextPtr& context) {
-  const map::Map& map = context->map();
-  const Caller& caller = context->caller();
+Reply who_am_i(Context& context) {
+  const map::Map& map = context.map();
+  const Caller& caller = context.caller();
   const auto row = map.tokens.find(caller.token_id);
   const map::Token without_row{.name = caller.name, .role = std::string(role_word(caller.role))};
   Json json;
@@ -92,102 +90,85 @@ void who_am_i(const ContextPtr& context) {
       "plainHttp",
       may_come_in_clear(map.cluster.api_tls_required,
                         row == map.tokens.end() ? map::first_token(map.tokens) : row->second,
-                        context->request().source));
+                        context.request().source));
   json.key("calls").begin_array();
-  for (const Call& call : calls())
+  for (const Call& call : *context.core().calls)
     if (may_call(map, caller, call.rule))
       json.text(fmt::format("{} {}", call.method, call.path.substr(0, call.path.find("/{"))));
-  context->reply(json.end_array().end_object().take());
+  return json.end_array().end_object().take();
 }
 
-std::string read_token_networks(Fields& fields) {
+std::string read_token_networks(const Schema::Texts& texts, Fields& faults) {
   std::set<std::string> networks;
-  for (const std::string& text : fields.texts("networks", token_networks_max)) {
+  for (const std::string& text : texts) {
     if (const auto network = map::Network::parse(text))
       networks.insert(network->text());
     else
-      fields.fault(fmt::format("networks: '{}' is not an address, or a network like 10.0.0.0/24",
+      faults.fault(fmt::format("networks: '{}' is not an address, or a network like 10.0.0.0/24",
                                text.substr(0, 64)));
   }
   return fmt::format("{}", fmt::join(networks, " "));
 }
 
-std::vector<VolumeId> read_token_volumes(Fields& fields, Context& context) {
+std::vector<VolumeId> read_token_volumes(Context& context, const Schema::Texts& names,
+                                         Fields& faults) {
   std::set<VolumeId> volumes;
-  for (const std::string& name : fields.texts("volumes", limits::attachments_per_client_max)) {
+  for (const std::string& name : names) {
     if (const auto found = volume_or_snapshot(context, name); found.ok())
       volumes.insert((*found)->id);
     else
-      fields.missing(found.error().message());
+      faults.missing(found.error().message());
   }
   return {volumes.begin(), volumes.end()};
 }
 
-// The members that creating and updating share.
-map::UpdateToken read_token_settings(Fields& fields, Context& context) {
-  map::UpdateToken update;
-  if (const auto seconds = fields.number("expiresIn", 0, UINT32_MAX))
+Task<Result<map::VolumesElsewhere>> token_volumes_elsewhere(Context& context,
+                                                            TokenSettings& wanted) {
+  if (!wanted.volumes) return map::VolumesElsewhere();
+  return take_volumes_elsewhere(context, *wanted.volumes);
+}
+
+Result<map::UpdateToken> read_token_settings(Context& context, const TokenSettings& wanted,
+                                             Fields& faults) {
+  map::UpdateToken update{.allows_plain_http = wanted.plain_http};
+  if (const auto seconds = wanted.expires_in_s)
     update.expires_ms =
         *seconds == 0 ? 0 : context.time_ms() + static_cast<int64_t>(*seconds) * 1000;
-  if (fields.has("networks")) update.networks = read_token_networks(fields);
-  if (fields.has("volumes")) update.volumes = read_token_volumes(fields, context);
-  update.allows_plain_http = fields.boolean("plainHttp");
-  const std::string rules =
-      fields.choice("rules", {"default", careful_rules, driver_rules, multi_cluster_rules});
-  if (!rules.empty()) update.rules = rules == "default" ? "" : rules;
+  if (wanted.networks) update.networks = read_token_networks(*wanted.networks, faults);
+  if (wanted.volumes) update.volumes = read_token_volumes(context, *wanted.volumes, faults);
+  if (wanted.rules) update.rules = wanted.rules == "default" ? "" : *wanted.rules;
+  SP_CHECK(faults.finish());
   return update;
 }
 
 // The caller may use the token at once, at any management service. So the answer waits for the
 // other nodes. It is given even if one is late, because nobody else has the secret.
-void agree_on_token(const ContextPtr& context, const map::Command& command, const std::string& name,
-                    const std::string& token) {
-  Json json;
-  json.begin_object().put_boolean("ok", true).put("name", name);
-  if (!token.empty()) json.put("token", token);
-  const auto answer = std::make_shared<const std::string>(json.end_object().take());
-  context->command(command, [context, answer](uint64_t index) {
-    context->member().confirm(index, nodes_know_within, [context, answer](const Status&) {
-      if (!context->core().closed) context->reply(*answer);
-    });
-  });
+Reply commit_token(Context& context, map::Command command, std::string name,
+                   std::string secret = "") {
+  SP_AWAIT(const uint64_t index, context.propose(std::move(command)));
+  SP_AWAIT_DONE(io::best_effort(context.core().confirm(index, nodes_know_within)));
+  co_return encode(TokenChanged{name, secret});
 }
 
-void create_token_in_turn(const ContextPtr& context, const map::VolumesElsewhere& elsewhere) {
-  Fields fields(context->json());
-  fields.require("name");
-  fields.require("role");
-  map::Token row{.id = map::next_token_id(context->map()), .created_ms = context->time_ms()};
-  row.name = fields.text("name").value_or("").substr(0, limits::name_bytes_max);
-  row.role = fields.choice("role", {"viewer", "host", "volumes", "operator", "admin"});
-  row.tenant = fields.text("tenant").value_or("").substr(0, limits::name_bytes_max);
-  // An empty variable in a script must not give a token for all tenants.
-  if (fields.has("tenant") && row.tenant.empty()) fields.fault("tenant must not be empty");
-  row.node = static_cast<NodeId>(fields.number("node", 1, map::host_number_last).value_or(0));
-  map::update_token(row, read_token_settings(fields, *context));
+Reply token_create(Context& context, SpTokenCreate request, Fields& faults) {
+  SP_AWAIT(const auto elsewhere, token_volumes_elsewhere(context, request.settings));
+  SP_AWAIT_DONE(context.take_turn());
+  SP_CO_TRY(const auto settings, read_token_settings(context, request.settings, faults));
+  map::Token row{.id = map::next_token_id(context.map()), .created_ms = context.time_ms()};
+  row.name = request.name.substr(0, limits::name_bytes_max);
+  row.role = request.role;
+  row.tenant = request.tenant.value_or("").substr(0, limits::name_bytes_max);
+  row.node = request.node;
+  map::update_token(row, settings);
   row.volumes_elsewhere = elsewhere;
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const std::string token = draw_token(row.id, context->host().random);
-  row.digest = digest_of_token(token);
-  agree_on_token(context, map::CreateToken{row}, row.name, token);
+  const std::string secret = draw_token(row.id, context.host().random);
+  row.digest = digest_of_token(secret);
+  SP_AWAIT_RETURN(commit_token(context, map::CreateToken{row}, row.name, secret));
 }
 
-void token_create(const ContextPtr& context) {
-  take_volumes_elsewhere(context, [context](const map::VolumesElsewhere& elsewhere) {
-    context->in_turn([context, elsewhere] { create_token_in_turn(context, elsewhere); });
-  });
-}
-
-// Ends the reading of `fields`. Null: the request has failed.
-const map::Token* token_argument(Context& context, Fields& fields) {
-  if (const Status status = fields.finish(); !status.ok()) {
-    context.fail(status.error());
-    return nullptr;
-  }
-  const map::Token* const row = map::token_named(context.map(), context.argument(0));
-  if (row == nullptr)
-    context.fail(names::does_not_exist, "no token has this name; 'sp-token list' shows the names");
-  return row;
+Result<const map::Token*> existing_token(const map::Map& map, const std::string& name) {
+  if (const map::Token* const row = map::token_named(map, name)) return row;
+  return Error(Code::not_found, "no token has this name; 'sp-token list' shows the names");
 }
 
 // Whether the token of this request would be refused with these settings, now or some day.
@@ -200,107 +181,84 @@ bool shuts_caller_out(const Context& context, map::Token row, const map::UpdateT
   return !judge_token(facts, context.request(), true).error.empty();
 }
 
-void fail_as_lockout(Context& context) {
-  context.fail(names::refused,
+Error token_lockout(const Context& context) {
+  return Error(Code::refused,
                fmt::format("this would shut out token '{}', which makes this request: ask with "
                            "another token of the role admin, or use force",
                            context.caller().name));
 }
 
-void update_token_with(const ContextPtr& context, const map::VolumesElsewhere& elsewhere) {
-  Fields fields(context->json());
-  map::UpdateToken update = read_token_settings(fields, *context);
-  update.resume = fields.boolean("resume").value_or(false);
-  const bool force = fields.boolean("force").value_or(false);
-  const map::Token* const row = token_argument(*context, fields);
-  if (row == nullptr) return;
+Reply token_update(Context& context, SpTokenUpdate request, Fields& faults) {
+  SP_AWAIT(const auto elsewhere, token_volumes_elsewhere(context, request.settings));
+  SP_CO_TRY(map::UpdateToken update, read_token_settings(context, request.settings, faults));
+  SP_CO_TRY(const map::Token* const row, existing_token(context.map(), request.name));
   update.id = row->id;
+  update.resume = request.resume;
   update.volumes_elsewhere = elsewhere;
-  if (!force && shuts_caller_out(*context, *row, update)) return fail_as_lockout(*context);
-  agree_on_token(context, update, row->name, "");
+  if (!request.force && shuts_caller_out(context, *row, update)) co_return token_lockout(context);
+  SP_AWAIT_RETURN(commit_token(context, update, row->name));
 }
 
-void token_update(const ContextPtr& context) {
-  take_volumes_elsewhere(context, [context](const map::VolumesElsewhere& elsewhere) {
-    update_token_with(context, elsewhere);
-  });
-}
-
-void rotate_token_in_turn(const ContextPtr& context) {
-  Fields fields(context->json());
-  const uint64_t grace_s = fields.number("grace", 0, UINT32_MAX).value_or(default_grace_s);
-  const map::Token* const row = token_argument(*context, fields);
-  if (row == nullptr) return;
-  const int64_t now_ms = context->time_ms();
+Reply token_rotate(Context& context, SpTokenRotate request) {
+  SP_AWAIT_DONE(context.take_turn());
+  SP_CO_TRY(const map::Token* const row, existing_token(context.map(), request.name));
+  const auto grace_s = static_cast<int64_t>(request.grace_s.value_or(default_grace_s));
+  const int64_t now_ms = context.time_ms();
   // A repeated request must not end the secret that programs still use.
   if (grace_s != 0 && now_ms < row->old_until_ms && row->revoked_ms == 0)
-    return context->fail(names::refused,
-                         fmt::format("token '{0}' has two valid secrets: first end the older one "
-                                     "with 'sp-token revoke {0} --old'",
-                                     row->name));
-  const std::string token = draw_token(row->id, context->host().random);
-  const int64_t until_ms = grace_s == 0 ? 0 : now_ms + static_cast<int64_t>(grace_s) * 1000;
-  agree_on_token(context, map::RotateToken{row->id, digest_of_token(token), until_ms}, row->name,
-                 token);
-}
-
-void token_rotate(const ContextPtr& context) {
-  context->in_turn([context] { rotate_token_in_turn(context); });
+    co_return Error(Code::refused,
+                    fmt::format("token '{0}' has two valid secrets: first end the older one "
+                                "with 'sp-token revoke {0} --old'",
+                                row->name));
+  const std::string secret = draw_token(row->id, context.host().random);
+  const int64_t until_ms = grace_s == 0 ? 0 : now_ms + grace_s * 1000;
+  const map::RotateToken rotate{row->id, digest_of_token(secret), until_ms};
+  SP_AWAIT_RETURN(commit_token(context, rotate, row->name, secret));
 }
 
 // The administrator may have replaced the file a moment ago.
-void revoke_first(const ContextPtr& context, const map::RevokeToken& revoke) {
-  if (!context->may_wait()) return;
-  const auto is_replaced = [gate = context->core().options.access.gate] {
+Reply revoke_first(Context& context, map::RevokeToken revoke) {
+  SP_CO_CHECK(context.check_may_wait());
+  const auto is_replaced = [gate = context.core().options.access.gate] {
     return !gate || !gate->holds_first();
   };
-  context->wait(is_replaced, token_file_read_within, [context, revoke, is_replaced](bool) {
-    if (is_replaced())
-      return agree_on_token(context, revoke, std::string(map::first_token_name), "");
-    context->fail(
-        names::refused,
+  SP_AWAIT_CHECK(context.wait(is_replaced, token_file_read_within));
+  if (!is_replaced())
+    co_return Error(
+        Code::refused,
         fmt::format("the token_file of node {} still holds token 'first', so the "
                     "services there need it: replace it as sp-token(8) says, or use force",
-                    context->self().node));
-  });
+                    context.self().node));
+  SP_AWAIT_RETURN(commit_token(context, revoke, std::string(map::first_token_name)));
 }
 
-void token_revoke(const ContextPtr& context) {
-  Fields fields(context->json());
-  const bool only_old = fields.boolean("old").value_or(false);
-  const bool force = fields.boolean("force").value_or(false);
-  const map::Token* const row = token_argument(*context, fields);
-  if (row == nullptr) return;
-  if (row->revoked_ms != 0) return context->reply_ok();
-  if (only_old) {
+Reply token_revoke(Context& context, SpTokenRevoke request) {
+  SP_TRY(const map::Token* const row, existing_token(context.map(), request.name));
+  if (row->revoked_ms != 0) return context.ok();
+  if (request.old) {
     const map::UpdateToken update{.id = row->id, .end_old = true};
-    if (!force && shuts_caller_out(*context, *row, update)) return fail_as_lockout(*context);
-    return agree_on_token(context, update, row->name, "");
+    if (!request.force && shuts_caller_out(context, *row, update)) return token_lockout(context);
+    return commit_token(context, update, row->name);
   }
-  if (!force && row->id == context->caller().token_id) return fail_as_lockout(*context);
-  const map::RevokeToken revoke{row->id, context->time_ms(), force};
-  if (!force && row->id == map::first_token_id) return revoke_first(context, revoke);
-  agree_on_token(context, revoke, row->name, "");
+  if (!request.force && row->id == context.caller().token_id) return token_lockout(context);
+  const map::RevokeToken revoke{row->id, context.time_ms(), request.force};
+  if (!request.force && row->id == map::first_token_id) return revoke_first(context, revoke);
+  return commit_token(context, revoke, row->name);
 }
 
 }  // namespace
 
 CallRows token_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpWhoAmI", who_am_i,
-       "Describe the token of the request, and list the calls that it may make.",
-       needs(Role::viewer, Scope::tenants_and_hosts), even_without_quorum},
-      {"GET", "SpTokensList", tokens_list, "List the tokens, without their secrets.",
-       needs(Role::admin)},
-      {"POST", "SpTokenCreate", token_create, "Create a token.", needs(Role::admin)},
-      {"POST", "SpTokenUpdate/{name}", token_update, "Change the settings of a token.",
-       needs(Role::admin)},
-      {"POST", "SpTokenRotate/{name}", token_rotate, "Give a token a new secret.",
-       needs(Role::admin)},
-      {"POST", "SpTokenRevoke/{name}", token_revoke, "End a token permanently.",
-       needs(Role::admin)},
-  };
-  return rows;
+  return {{{"GET", "SpWhoAmI",
+            "Describe the token of the request, and list the calls that it may make.",
+            needs(Role::viewer, Scope::tenants_and_hosts), even_without_quorum},
+           who_am_i},
+          {{"GET", "SpTokensList", "List the tokens, without their secrets.", needs(Role::admin)},
+           tokens_list},
+          token_create,
+          token_update,
+          token_rotate,
+          token_revoke};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -1,23 +1,25 @@
 // Calls that delete volumes and snapshots, list what was deleted, and bring it back.
+#include "mgmt/calls/trash.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
 
-#include "api/fields.h"
+#include "api/calls/snapshots.h"
+#include "api/calls/volumes.h"
 #include "api/trash_words.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
-#include "mgmt/holdings.h"
-#include "mgmt/in_use.h"
-#include "mgmt/machines.h"
-#include "mgmt/moving.h"
-#include "mgmt/permits.h"
-#include "mgmt/reassign.h"
-#include "mgmt/trash.h"
-#include "mgmt/trash_room.h"
-#include "mgmt/views.h"
+#include "mgmt/calls/machine_checks.h"
+#include "mgmt/planning/holdings.h"
+#include "mgmt/planning/trash_room.h"
+#include "mgmt/planning/views.h"
+#include "mgmt/requests/in_use.h"
+#include "mgmt/requests/moving.h"
+#include "mgmt/requests/permits.h"
+#include "mgmt/requests/reassign.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -25,8 +27,9 @@ std::string text_of(const map::Map& map, VolumeId id, const std::string& name) {
   return name.empty() ? "~" + global_id(map, id) : name;
 }
 
-void say(Context& context, const char* what, const std::string& name, const std::string& from) {
-  context.host().log.info(what, {{"name", name}, {"from", from.empty() ? "here" : from}});
+void log_trash_event(Context& context, const char* what, const std::string& name) {
+  const std::string from = context.from().empty() ? "here" : context.from();
+  context.host().log.info(what, {{"name", name}, {"from", from}});
 }
 
 void put_deleted(Json& json, const map::Map& map, const map::Trashed& row, const Usage& usage,
@@ -50,150 +53,9 @@ void put_deleted(Json& json, const map::Map& map, const map::Trashed& row, const
   json.end_object().end_object();
 }
 
-void undelete(const ContextPtr& context) {
-  Fields fields(context->json());
-  const auto snapshot = fields.boolean("snapshot");
-  const bool merges = fields.boolean("merge").value_or(false);
-  const Kind kind = !snapshot ? Kind::any : *snapshot ? Kind::snapshot : Kind::volume;
-  const auto found = find_deleted(*context, context->argument(0), kind);
-  const bool is_one = found.ok() && map::is_snapshot(context->map(), (*found)->volume);
-  const auto name = fields.name("name", is_one ? NameKind::snapshot : NameKind::volume);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  if (!found.ok()) return context->fail(found.error());
-  const map::RestoreVolume restore{(*found)->volume, name.value_or("")};
-  if (!merges) {
-    const Status apart = check_joins_no_stranger(*context, restore.volume,
-                                                 context->map().volumes.at(restore.volume).tenant);
-    if (!apart.ok()) return context->fail(apart.error());
-  }
-  const std::string shown = text_of(context->map(), restore.volume, (*found)->name);
-  context->command(restore, [context, restore, shown](uint64_t index) {
-    say(*context, "a deleted volume or snapshot is back", shown, context->from());
-    context->confirm(index, [context, restore] {
-      const map::Map& map = context->map();
-      const auto row = map.volumes.find(restore.volume);
-      Json json;
-      json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
-      json.put("globalId", global_id(map, restore.volume));
-      if (row != map.volumes.end()) json.put("name", shown_name(map, row->second));
-      context->reply(json.end_object().take());
-    });
-  });
-}
+enum class Kind { volume, snapshot, any };
 
-void note_full_disks(Context& context, VolumeId id, const std::string& name,
-                     const Shortages& full) {
-  if (full.empty()) return;
-  const auto row = context.map().volumes.find(id);
-  const auto is_full = [&full](const auto& share) { return full.contains(share.first); };
-  if (row == context.map().volumes.end() ||
-      std::ranges::any_of(disk_shares_of(context.map(), row->second.group), is_full))
-    context.note(
-        fmt::format("disks are nearly full, so the cluster may delete {} from the trash "
-                    "permanently within seconds, to make room",
-                    name));
-}
-
-void note_namesakes(Context& context, const map::Volume& meant) {
-  const map::Map& map = context.map();
-  std::vector<std::string> ids;
-  for (const auto& [id, row] : map.trash)
-    if (row.name == meant.name && context.sees(id) &&
-        map::is_snapshot(map, id) == map::is_snapshot(map, meant.id))
-      ids.push_back(text_of(map, id, ""));
-  if (!ids.empty())
-    context.note(namesakes_in_trash_text(meant.name, text_of(map, meant.id, ""), ids));
-}
-
-void propose_deletion(const ContextPtr& context, VolumeId id, bool at_once) {
-  const map::Map& map = context->map();
-  const auto row = map.volumes.find(id);
-  const auto trashed = map.trash.find(id);
-  const std::string name = trashed != map.trash.end() ? text_of(map, id, trashed->second.name)
-                           : row == map.volumes.end() ? text_of(map, id, "")
-                                                      : shown_name(map, row->second);
-  const map::Command command = deletion_of(*context, id, at_once);
-  const bool kept = command.is<map::TrashVolume>();
-  context->command(command, [context, id, name, kept](uint64_t index) {
-    say_deleted(*context, name, kept);
-    const auto answer = [context, index] {
-      context->confirm(index, [context] { context->reply_ok(); });
-    };
-    // Drivers read no notes, and the reports of a large cluster are large.
-    if (!kept || !context->careful()) return answer();
-    context->reports([context, id, name, answer](const Context::Reports& reports) {
-      if (reports.ok()) note_full_disks(*context, id, name, shortages_of(*reports));
-      answer();
-    });
-  });
-}
-
-// It may be had back, under any name, before this is agreed.
-void purge_deleted(const ContextPtr& context, const map::Trashed& row) {
-  const map::Map& map = context->map();
-  context->command(map::PurgeVolumes{{{map::seen_of(map, row.volume)}, {}}},
-                   [context, name = text_of(map, row.volume, row.name)](uint64_t index) {
-                     say_deleted(*context, name, false);
-                     context->confirm(index, [context] { context->reply_ok(); });
-                   });
-}
-
-void delete_volume(const ContextPtr& context, VolumeId id, bool at_once) {
-  when_detached(context, id, [context, id, at_once] {
-    when_at_rest(context, id, [context, id, at_once] { propose_deletion(context, id, at_once); });
-  });
-}
-
-}  // namespace
-
-map::Command deletion_of(Context& context, VolumeId id, bool at_once) {
-  const auto kept = context.keep_deleted();
-  const bool may = context.map().cluster.feature_level >= map::level_of_trash;
-  if (at_once || !may || kept.count() == 0) return map::DeleteVolume{id};
-  const int64_t now_ms = context.member().time().now_ms;
-  return map::TrashVolume{id, context.time_ms(), now_ms > 0 ? now_ms + kept.count() : 0};
-}
-
-void say_deleted(Context& context, const std::string& name, bool kept) {
-  say(context, kept ? "deleted, and can be had back" : "deleted for good", name, context.from());
-}
-
-void delete_named(const ContextPtr& context, const Result<const map::Volume*>& found,
-                  const std::string& name, Kind kind) {
-  Fields fields(context->json());
-  const bool at_once = fields.boolean("now").value_or(false);
-  const std::string on_attached =
-      fields.choice("onAttached", {"fail", "detach", "detachForce", "export"});
-  const auto trashed = at_once && !found.ok()
-                           ? find_deleted(*context, name, kind)
-                           : Result<const map::Trashed*>(static_cast<const map::Trashed*>(nullptr));
-  if (!trashed.ok() && trashed.error().code() == Code::refused)
-    return context->fail(trashed.error());
-  if (!found.ok() && (!trashed.ok() || *trashed == nullptr)) return context->fail(found.error());
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  if (!found.ok()) return purge_deleted(context, **trashed);
-  const VolumeId id = (*found)->id;
-  if (refuse_command(*context, deletion_of(*context, id, at_once))) return;
-  if (at_once && name == (*found)->name) note_namesakes(*context, **found);
-  const bool detaches = on_attached.starts_with("detach") && user_of(context->map(), id) != nullptr;
-  if (!detaches) return delete_volume(context, id, at_once);
-  // The deletion would be refused, and the hosts would have lost the volume for nothing.
-  if (context->careful() &&
-      (context->map().moves.contains(id) || map::departure_of(context->map(), id) != nullptr))
-    return context->fail(Error(
-        Code::refused,
-        fmt::format(
-            "'{}' is being moved; wait for that, or cancel it ('sp-volume move NAME --cancel')",
-            name)));
-  if (map::move_that_needs(context->map(), id) != nullptr)
-    return context->fail(Error(
-        Code::refused,
-        fmt::format("'{}' is needed to move or rebase a volume; see 'sp-volume moving'", name)));
-  map::ReassignBeside detach{.volumes = {{.volume = id, .detach_all = true}}};
-  if (on_attached == "detachForce") detach.forced.insert(id);
-  reassign(context, detach, [context, id, at_once] { delete_volume(context, id, at_once); });
-}
-
+// By the name that it had, or "~GLOBALID". Code::refused when several had it.
 Result<const map::Trashed*> find_deleted(const Context& context, std::string_view name, Kind kind) {
   const map::Map& map = context.map();
   const map::Trashed* found = nullptr;
@@ -224,37 +86,172 @@ Result<const map::Trashed*> find_deleted(const Context& context, std::string_vie
                                : ". If it was in another member, name that with --in"));
 }
 
-namespace {
-
-void volumes_deleted(const ContextPtr& context) {
-  context->count_usage([context](const Usage& usage) {
-    const map::Map& map = context->map();
-    const Holdings holdings(map, usage);
-    Json json;
-    json.begin_array();
-    for (const auto& [id, row] : map.trash)
-      if (context->sees(id)) put_deleted(json, map, row, usage, holdings);
-    json.end_array();
-    context->reply(json.take());
-  });
+Reply volume_undelete(Context& context, SpVolumeUndelete request, Fields& faults) {
+  SP_AWAIT_DONE(context.take_turn());
+  Kind kind = Kind::any;
+  if (request.snapshot) kind = *request.snapshot ? Kind::snapshot : Kind::volume;
+  const auto found = find_deleted(context, request.volume, kind);
+  const bool is_snapshot = found.ok() && map::is_snapshot(context.map(), (*found)->volume);
+  if (request.name) faults.name("name", is_snapshot ? NameKind::snapshot : NameKind::volume);
+  SP_CO_CHECK(faults.finish());
+  SP_CO_CHECK(found);
+  const VolumeId id = (*found)->volume;
+  const std::string old_name = text_of(context.map(), id, (*found)->name);
+  if (!request.merge)
+    SP_CO_CHECK(check_joins_no_stranger(context, id, context.map().volumes.at(id).tenant));
+  SP_AWAIT(const auto index, context.propose(map::RestoreVolume{id, request.name.value_or("")}));
+  log_trash_event(context, "a deleted volume or snapshot is back", old_name);
+  SP_AWAIT_CHECK(context.confirm(index));
+  const map::Map& map = context.map();
+  VolumeCreated answer{{map.index}, global_id(map, id)};
+  if (map.volumes.contains(id)) answer.name = shown_name(map, map.volumes.at(id));
+  co_return encode(answer);
 }
 
-void volume_undelete(const ContextPtr& context) {
-  context->in_turn([context] { undelete(context); });
+void note_full_disks(Context& context, VolumeId id, const std::string& name,
+                     const Shortages& full) {
+  if (full.empty()) return;
+  const auto row = context.map().volumes.find(id);
+  const auto is_full = [&full](const auto& share) { return full.contains(share.first); };
+  if (row == context.map().volumes.end() ||
+      std::ranges::any_of(disk_shares_of(context.map(), row->second.group), is_full))
+    context.note(
+        fmt::format("disks are nearly full, so the cluster may delete {} from the trash "
+                    "permanently within seconds, to make room",
+                    name));
+}
+
+void note_namesakes(Context& context, const map::Volume& meant) {
+  const map::Map& map = context.map();
+  std::vector<std::string> ids;
+  for (const auto& [id, row] : map.trash)
+    if (row.name == meant.name && context.sees(id) &&
+        map::is_snapshot(map, id) == map::is_snapshot(map, meant.id))
+      ids.push_back(text_of(map, id, ""));
+  if (!ids.empty())
+    context.note(namesakes_in_trash_text(meant.name, text_of(map, meant.id, ""), ids));
+}
+
+// The row may be in the trash, or gone.
+std::string last_name_of(const map::Map& map, VolumeId id) {
+  if (map.trash.contains(id)) return text_of(map, id, map.trash.at(id).name);
+  return text_of(map, id, map.volumes.contains(id) ? map.volumes.at(id).name : "");
+}
+
+Reply commit_deletion(Context& context, VolumeId id, map::Command command) {
+  const std::string name = last_name_of(context.map(), id);
+  const bool kept = command.is<map::TrashVolume>();
+  SP_AWAIT(const uint64_t index, context.propose(std::move(command)));
+  log_deletion(context, name, kept);
+  // Drivers read no notes, and the reports of a large cluster are large.
+  if (kept && context.careful()) {
+    SP_AWAIT_VALUE(const Result<Reports> reports, context.reports());
+    if (reports.ok()) note_full_disks(context, id, name, shortages_of(*reports));
+  }
+  SP_AWAIT_CHECK(context.confirm(index));
+  co_return context.ok();
+}
+
+Task<Status> detach_for_deletion(Context& context, VolumeId id, const VolumeDelete& request) {
+  const map::Map& map = context.map();
+  // The deletion would be refused, and the hosts would have lost the volume for nothing.
+  if (context.careful() && (map.moves.contains(id) || map::departure_of(map, id) != nullptr))
+    return Error(
+        Code::refused,
+        fmt::format(
+            "'{}' is being moved; wait for that, or cancel it ('sp-volume move NAME --cancel')",
+            request.volume));
+  if (map::move_that_needs(map, id) != nullptr)
+    return Error(Code::refused,
+                 fmt::format("'{}' is needed to move or rebase a volume; see 'sp-volume moving'",
+                             request.volume));
+  map::ReassignBeside detach{.volumes = {{.volume = id, .detach_all = true}}};
+  if (request.on_attached == "detachForce") detach.forced.insert(id);
+  return reassign(context, detach);
+}
+
+// Deletes what was found. If nothing was found, a request with `now` deletes out of the trash.
+Reply delete_named(Context& context, Result<const map::Volume*> found, Kind kind,
+                   VolumeDelete request, Fields& faults) {
+  if (!found.ok()) {
+    if (!request.now) co_return found.error();
+    const auto trashed = find_deleted(context, request.volume, kind);
+    if (!trashed.ok())
+      co_return trashed.error().code() == Code::refused ? trashed.error() : found.error();
+    SP_CO_CHECK(faults.finish());
+    // With a premise, because it may be restored, under any name, before this is agreed.
+    const map::PurgeVolumes purge{{{map::seen_of(context.map(), (*trashed)->volume)}, {}}};
+    SP_AWAIT_RETURN(commit_deletion(context, (*trashed)->volume, purge));
+  }
+  SP_CO_CHECK(faults.finish());
+  const VolumeId id = (*found)->id;
+  SP_CO_CHECK(check_command(context, deletion_of(context, id, request.now)));
+  if (request.now && request.volume == (*found)->name) note_namesakes(context, **found);
+  if (request.on_attached.starts_with("detach") && user_of(context.map(), id) != nullptr)
+    SP_AWAIT_CHECK(detach_for_deletion(context, id, request));
+  SP_AWAIT_CHECK(wait_until_detached(context, id));
+  SP_AWAIT_CHECK(end_move_for_driver(context, id));
+  SP_AWAIT_RETURN(commit_deletion(context, id, deletion_of(context, id, request.now)));
+}
+
+Reply volume_delete(Context& context, VolumeDelete request, Fields& faults) {
+  return delete_named(context, context.volume(request.volume), Kind::volume, request, faults);
+}
+
+// Context::snapshot finds a copy by the id of its original. If the original is in the trash, only a
+// driver's plain deletion means the copy.
+Reply snapshot_delete(Context& context, SnapshotDelete request, Fields& faults) {
+  const std::string& name = request.snapshot;
+  const map::Volume* const row = find_any_row(context.map(), context.volume_names(), name);
+  const bool is_deleted = name.starts_with('~') && row != nullptr &&
+                          map::is_in_trash(context.map(), row->id) &&
+                          (context.careful() || faults.has("now"));
+  auto found = context.snapshot(name);
+  if (is_deleted && (found.ok() || found.error().code() == Code::refused))
+    found = Error(Code::not_found, fmt::format("snapshot '{}' does not exist", name));
+  return delete_named(context, found, Kind::snapshot, {name, request.now, request.on_attached},
+                      faults);
+}
+
+Reply snapshot_delete_by_id(Context& context, SnapshotDeleteById request, Fields& faults) {
+  return snapshot_delete(context, {"~" + request.snapshot, request.now, request.on_attached},
+                         faults);
+}
+
+Reply volumes_deleted(Context& context) {
+  SP_AWAIT_VALUE(const Usage usage, context.count_usage());
+  const map::Map& map = context.map();
+  const Holdings holdings(map, usage);
+  Json json;
+  json.begin_array();
+  for (const auto& [id, row] : map.trash)
+    if (context.sees(id)) put_deleted(json, map, row, usage, holdings);
+  co_return json.end_array().take();
 }
 
 }  // namespace
 
-CallRows trash_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpVolumesDeleted", volumes_deleted,
-       "List the deleted volumes and snapshots that can be restored.",
-       needs(Role::viewer, Scope::tenants)},
-      {"POST", "SpVolumeUndelete/{volume}", volume_undelete,
-       "Restore a deleted volume or snapshot, by its name or global id.",
-       needs(Role::volumes, Scope::tenants)},
-  };
-  return rows;
+map::Command deletion_of(Context& context, VolumeId id, bool at_once) {
+  const auto kept = context.keep_deleted();
+  const bool may = context.map().cluster.feature_level >= map::level_of_trash;
+  if (at_once || !may || kept.count() == 0) return map::DeleteVolume{id};
+  const int64_t now_ms = context.member().time().now_ms;
+  return map::TrashVolume{id, context.time_ms(), now_ms > 0 ? now_ms + kept.count() : 0};
 }
 
-}  // namespace sp::api
+void log_deletion(Context& context, const std::string& name, bool kept) {
+  log_trash_event(context, kept ? "deleted, and can be had back" : "deleted for good", name);
+}
+
+CallRows trash_calls() {
+  return {
+      {{"GET", "SpVolumesDeleted", "List the deleted volumes and snapshots that can be restored.",
+        needs(Role::viewer, Scope::tenants)},
+       volumes_deleted},
+      volume_delete,
+      snapshot_delete,
+      snapshot_delete_by_id,
+      volume_undelete};
+}
+
+}  // namespace sp::mgmt

@@ -3,53 +3,31 @@
 
 #include <tuple>
 
-#include "api/fields.h"
+#include "api/calls/volumes.h"
 #include "backup/volumecare/identity.h"
 #include "backup/volumecare/point.h"
 #include "cluster/map/remote_export_rules.h"
-#include "mgmt/calls.h"
-#include "mgmt/machines.h"
-#include "mgmt/moving.h"
-#include "mgmt/permits.h"
-#include "mgmt/policy.h"
-#include "mgmt/scope.h"
-#include "mgmt/settings.h"
-#include "mgmt/snapshot_names.h"
-#include "mgmt/space_check.h"
-#include "mgmt/take_snapshots.h"
-#include "mgmt/target_views.h"
-#include "mgmt/trash.h"
+#include "mgmt/calls/machine_checks.h"
+#include "mgmt/planning/policy.h"
+#include "mgmt/planning/scope.h"
+#include "mgmt/planning/settings.h"
+#include "mgmt/planning/target_views.h"
+#include "mgmt/requests/context.h"
+#include "mgmt/requests/moving.h"
+#include "mgmt/requests/permits.h"
+#include "mgmt/requests/space_check.h"
+#include "mgmt/requests/take_snapshots.h"
 #include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
 constexpr int64_t base_snapshot_kept_ms = 600'000;  // the one that VolumeCreate with baseOn takes
 
-// What VolumeCreate asks for, whatever the volume is made of.
-struct Wish {
-  std::string name, parent, base_on, tenant;
-  Policy policy;
-  LimitsWish limits;
-  std::optional<uint64_t> size;
-  std::map<std::string, std::string> tags;
-  bool force = false;
-
-  Wish(Fields& fields, const Context& context)
-      : policy(fields, tenant_of(context.map(), context.caller())), limits(fields) {
-    tenant = fields.text("tenant").value_or(context.caller().tenant);
-    if (!tenant.empty() && !context.map().tenants.contains(tenant))
-      fields.missing(fmt::format("tenant '{}' does not exist", tenant.substr(0, 200)));
-    name = fields.name_or_none("name", NameKind::volume).value_or("");
-    parent = fields.text("parent").value_or("");
-    base_on = fields.text("baseOn").value_or("");
-    size = fields.size("size");
-    tags = fields.tags("tags");
-    force = read_force(fields);
-    if (!parent.empty() && !base_on.empty()) fields.fault("parent and baseOn exclude each other");
-  }
-};
+const map::Tenant* calling_tenant(const Context& context) {
+  return tenant_of(context.map(), context.caller());
+}
 
 VolumeId source_of(const map::CreateVolume&) { return 0; }
 VolumeId source_of(const map::CloneVolume& clone) { return clone.snapshot; }
@@ -70,90 +48,76 @@ const map::Volume* created(const map::Map& map, const Create& create) {
   return nullptr;
 }
 
-// Proposes `create`, a CreateVolume or CloneVolume, and tells what became of it. `snapshot`: the
-// name of the one that was taken for it, or empty. A clone begins on the disks of its snapshot, and
-// moves to the template `home` while it is in use.
+// Proposes a CreateVolume or CloneVolume. The row is valid until the caller's next wait.
 template <class Create>
-void make_volume(Context& context, Create create, const std::string& snapshot,
-                 const std::string& home) {
+Task<Result<const map::Volume*>> propose_volume(Context& context, Create create) {
   create.created_ms = context.time_ms();
-  const auto self = context.shared_from_this();
-  context.command(create, [self, create, snapshot, home](uint64_t) {
-    const map::Map& map = self->map();
-    const map::Volume* volume = created(map, create);
-    if (volume == nullptr)
-      return self->fail(names::timeout, "the volume was created and is gone again");
-    note_missing_tenant(*self, *volume, source_of(create));
-    Json json;
-    json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
-    json.put("globalId", global_id(map, volume->id)).put("name", shown_name(map, *volume));
-    if (!snapshot.empty()) json.put("autoName", snapshot);
-    std::string answer = json.end_object().take();
-    if (volume->template_name == home) return self->reply(std::move(answer));
-    const map::MoveVolume move{
-        .volume = volume->id, .template_name = home, .started_ms = create.created_ms};
-    propose_move(
-        self, move, self->json()["force"].boolean_or_false(),
-        [self, answer] { self->reply(answer); },
-        [self, name = shown_name(map, *volume), home](const Error& error) {
-          self->fail(names::timeout,
-                     fmt::format("volume '{}' was created, but may not move to template '{}': {}",
-                                 name, home, error.message()));
-          return true;
-        });
-  });
+  SP_AWAIT_CHECK(context.propose(create));
+  const map::Volume* const volume = created(context.map(), create);
+  if (volume == nullptr)
+    co_return Error(Code::timed_out, "the volume was created and is gone again");
+  note_missing_tenant(context, *volume, source_of(create));
+  co_return volume;
 }
 
-// Of a volume that is made of `source`, which says `inherited` where the request says nothing.
-std::string home_of_clone(Fields& fields, const map::Map& map, const Wish& wish,
-                          const map::Volume& source, const std::string& inherited) {
-  const map::Template* const wanted = wanted_template(fields, map, wish.policy, inherited);
-  std::string home = wanted == nullptr ? inherited : wanted->name;
-  if (!wish.policy.allows(home))
-    fields.fault(fmt::format("template: the tenant may not use '{}'; name another", home));
+VolumeCreated answer_created(const map::Map& map, const map::Volume& volume) {
+  return {{map.index}, global_id(map, volume.id), shown_name(map, volume)};
+}
+
+// The template in which a clone of `source` ends up.
+std::string home_of_clone(Context& context, const VolumeCreate& request, const map::Volume& source,
+                          Fields& faults) {
+  const map::Map& map = context.map();
+  const std::string inherited =
+      request.base_on.empty() ? template_of_clones(source) : destination_of(map, source);
+  std::string home =
+      wanted_template(faults, map, request.placement, calling_tenant(context), inherited);
+  if (!is_template_allowed(calling_tenant(context), home))
+    faults.fault(fmt::format("template: the tenant may not use '{}'; name another", home));
   if (home == source.template_name) return home;
   if (!map.templates.contains(home))
-    fields.missing(fmt::format("template '{}', which the tag {} of '{}' names, does not exist",
+    faults.missing(fmt::format("template '{}', which the tag {} of '{}' names, does not exist",
                                home, template_tag, shown_name(map, source)));
-  const uint32_t needed = wish.name.empty() ? map::level_of_clouds : map::level_of_moves;
+  const uint32_t needed = request.name.empty() ? map::level_of_clouds : map::level_of_moves;
   if (map.cluster.feature_level < needed)
-    fields.fault(fmt::format("template: another one than '{}' needs feature level {}",
+    faults.fault(fmt::format("template: another one than '{}' needs feature level {}",
                              source.template_name, needed));
   return home;
 }
 
 // StorPool's Cinder driver 2.4.0 names no template. It sends a class of service in the tag qc, and
 // by default that class is the name of the template of the volume type.
-Policy policy_of_empty(Context& context, const Wish& wish) {
-  Policy policy = wish.policy;
+TemplateChoice placement_of_empty(Context& context, const VolumeCreate& request) {
   const Pairs& settings = pairs_of(context.map(), "sp-settings");
   const auto fallback = settings.find("default-template");
-  if (!policy.empty() || context.careful() || fallback == settings.end()) return policy;
-  const auto qos_class = wish.tags.find("qc");
-  const bool is_template = qos_class != wish.tags.end() &&
+  if (!request.placement.empty() || context.careful() || fallback == settings.end())
+    return request.placement;
+  const auto qos_class = request.tags.find("qc");
+  const bool is_template = qos_class != request.tags.end() &&
                            context.map().templates.contains(qos_class->second) &&
-                           policy.allows(qos_class->second);
-  policy.template_name = is_template ? qos_class->second : fallback->second;
-  return policy;
+                           is_template_allowed(calling_tenant(context), qos_class->second);
+  return {.template_name = is_template ? qos_class->second : fallback->second};
 }
 
-void create_empty(Context& context, Fields& fields, const Wish& wish) {
-  map::CreateVolume create{.name = wish.name, .tags = wish.tags, .tenant = wish.tenant};
-  if (const auto* row = choose_template(fields, context.map(), policy_of_empty(context, wish))) {
+Reply create_empty(Context& context, VolumeCreate request, Fields& faults) {
+  map::CreateVolume create{.name = request.name, .tags = request.tags, .tenant = *request.tenant};
+  const TemplateChoice placement = placement_of_empty(context, request);
+  if (const auto* row =
+          choose_template(faults, context.map(), placement, calling_tenant(context))) {
     create.template_name = row->name;
-    create.size_bytes = wish.size.value_or(row->size_bytes);
-    create.limits = wish.limits.on(row->limits);
-    if (create.size_bytes == 0 && !fields.has("size"))
-      fields.fault(fmt::format("size is missing, and template '{}' has none", row->name));
+    create.size_bytes = request.size.value_or(row->size_bytes);
+    create.limits = request.limits.on(row->limits);
+    if (create.size_bytes == 0 && !faults.has("size"))
+      faults.fault(fmt::format("size is missing, and template '{}' has none", row->name));
   }
-  if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error());
-  make_volume(context, create, "", create.template_name);
+  SP_CO_CHECK(faults.finish());
+  SP_AWAIT(const map::Volume* const volume, propose_volume(context, create));
+  co_return encode(answer_created(context.map(), *volume));
 }
 
 // The plugin of Proxmox gives a clone all tags of its source. If the source was restored, some of
 // them say which volume it replaces and which plan has brought it. The clone is another volume.
-std::map<std::string, std::string> tags_of_clone(const Wish& wish, const map::Volume& source) {
-  auto tags = wish.tags;
+Schema::Tags tags_of_clone(Schema::Tags tags, const map::Volume& source) {
   const auto wanted = tags.find(care::tag::id);
   const auto inherited = source.tags.find(care::tag::id);
   if (wanted == tags.end() || inherited == source.tags.end() || *wanted != *inherited) return tags;
@@ -164,28 +128,28 @@ std::map<std::string, std::string> tags_of_clone(const Wish& wish, const map::Vo
 }
 
 // A volume with the content of `source`, a snapshot, or a volume of which one will be taken.
-map::CloneVolume clone_of(Fields& fields, const map::Map& map, const Wish& wish,
+map::CloneVolume clone_of(Fields& faults, const map::Map& map, const VolumeCreate& request,
                           const map::Volume& source) {
-  if (wish.size && *wish.size < source.size_bytes)
-    fields.fault(fmt::format("size: at least that of '{}', which is {}", shown_name(map, source),
+  if (request.size && *request.size < source.size_bytes)
+    faults.fault(fmt::format("size: at least that of '{}', which is {}", shown_name(map, source),
                              source.size_bytes));
   // Before, 0 in the command stood for those of the snapshot.
   const bool any_limits = map.cluster.feature_level >= map::level_of_moves;
   for (const auto& [key, wanted, is] :
-       {std::tuple{"iops", wish.limits.iops, source.limits.iops},
-        std::tuple{"bw", wish.limits.bandwidth, source.limits.bytes_per_second}}) {
-    if (!any_limits && wanted == 0 && is != 0)
-      fields.fault(
+       {std::tuple{"iops", request.limits.iops, source.limits.iops},
+        std::tuple{"bw", request.limits.bandwidth, source.limits.bytes_per_second}}) {
+    if (!any_limits && wanted == Fields::Limit{} && is != 0)
+      faults.fault(
           fmt::format("{}: the volume begins with the limit of '{}', {}; give another, or "
                       "lift it afterwards (VolumeUpdate)",
                       key, shown_name(map, source), is));
   }
   return {.snapshot = source.id,
-          .name = wish.name,
-          .size_bytes = wish.size.value_or(0),
-          .limits = wish.limits.on(source.limits),
-          .tags = tags_of_clone(wish, source),
-          .tenant = wish.tenant};
+          .name = request.name,
+          .size_bytes = request.size.value_or(0),
+          .limits = request.limits.on(source.limits),
+          .tags = tags_of_clone(request.tags, source),
+          .tenant = *request.tenant};
 }
 
 // A tenant that may not set limits gets those of the template that it chooses.
@@ -196,77 +160,66 @@ void impose_limits(const Context& context, const map::Volume& source, const std:
     clone.limits = context.map().templates.at(home).limits;
 }
 
-// A clone for another template is a copy of all that `source` holds.
-void when_clone_fits(Context& context, const map::Volume& source, const std::string& home,
-                     bool force, std::function<void()> then) {
-  if (home == source.template_name) return then();
-  check_space(context.shared_from_this(), check_of_move(source.id, 0, home, force),
-              std::move(then));
+// A clone begins on the disks of its snapshot, and moves to its own template while it is in use.
+Reply create_clone(Context& context, VolumeCreate request, Fields& faults) {
+  const bool is_of_volume = !request.base_on.empty();
+  SP_CO_TRY(const map::Volume* const source,
+            is_of_volume ? context.volume(request.base_on) : context.snapshot(request.parent));
+  map::CloneVolume clone = clone_of(faults, context.map(), request, *source);
+  const std::string home = home_of_clone(context, request, *source, faults);
+  SP_CO_CHECK(faults.finish());
+  impose_limits(context, *source, home, clone);
+  map::OpenCut base{.created_ms = context.time_ms()};
+  if (is_of_volume) {
+    SP_CO_CHECK(check_command(context, clone));
+    if (!clone.name.empty() && context.volume_names().find(context.map(), clone.name) != nullptr)
+      co_return Error(Code::exists, fmt::format("volume '{}' exists already", clone.name));
+    // This snapshot is of no use once the clone exists. Its date deletes it, also if this service
+    // does not live to see that.
+    const int64_t delete_at_s = (base.created_ms + base_snapshot_kept_ms) / 1000;
+    add_to_cut(context, base, {.volume = source->id, .delete_at_s = delete_at_s});
+  }
+
+  // A clone for another template is a copy of all that the source holds.
+  if (home != source->template_name)
+    SP_AWAIT_CHECK(check_space(context, check_of_move(source->id, 0, home, request.force)));
+  if (is_of_volume) {
+    SP_AWAIT(const auto taken, take_snapshots(context, base));
+    clone.snapshot = taken.front();
+  }
+  SP_AWAIT(const map::Volume* const volume, propose_volume(context, clone));
+  VolumeCreated answer = answer_created(context.map(), *volume);
+  if (is_of_volume) answer.auto_name = base.items[0].name;
+  if (volume->template_name == home) co_return encode(answer);
+
+  const map::MoveVolume move{
+      .volume = volume->id, .template_name = home, .started_ms = volume->created_ms};
+  SP_AWAIT(const Context::Proposed begun, try_propose_move(context, move, request.force));
+  if (!begun.refusal) co_return encode(answer);
+  co_return Error(Code::timed_out,
+                  fmt::format("volume '{}' was created, but may not move to template '{}': {}",
+                              answer.name, home, begun.refusal->message()));
 }
 
-void create_of_snapshot(Context& context, Fields& fields, const Wish& wish) {
-  const auto found = context.snapshot(wish.parent);
-  if (!found.ok()) return context.fail(found.error());
-  map::CloneVolume clone = clone_of(fields, context.map(), wish, **found);
-  const std::string home =
-      home_of_clone(fields, context.map(), wish, **found, template_of_clones(**found));
-  if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error());
-  impose_limits(context, **found, home, clone);
-  when_clone_fits(
-      context, **found, home, wish.force,
-      [self = context.shared_from_this(), clone, home] { make_volume(*self, clone, "", home); });
+Reply volume_create(Context& context, VolumeCreate request, Fields& faults) {
+  SP_AWAIT_DONE(context.take_turn());
+  if (!request.tenant) request.tenant = context.caller().tenant;
+  if (!request.tenant->empty() && !context.map().tenants.contains(*request.tenant))
+    faults.missing(fmt::format("tenant '{}' does not exist", request.tenant->substr(0, 200)));
+  if (request.parent.empty() && request.base_on.empty())
+    SP_AWAIT_RETURN(create_empty(context, std::move(request), faults));
+  SP_AWAIT_RETURN(create_clone(context, std::move(request), faults));
 }
 
-// Of a volume as it is now. The snapshot between the two has done its work once the new volume is
-// there; that it goes by itself also holds when this service does not live to see it.
-void create_of_volume(Context& context, Fields& fields, const Wish& wish) {
-  const map::Map& map = context.map();
-  const auto found = context.volume(wish.base_on);
-  if (!found.ok()) return context.fail(found.error());
-  map::CloneVolume clone = clone_of(fields, map, wish, **found);
-  const std::string home = home_of_clone(fields, map, wish, **found, destination_of(map, **found));
-  if (const Status status = fields.finish(); !status.ok()) return context.fail(status.error());
-  impose_limits(context, **found, home, clone);
-  if (refuse_command(context, clone)) return;
-  if (!wish.name.empty() && context.volume_names().find(map, wish.name) != nullptr)
-    return context.fail(names::exists, fmt::format("volume '{}' exists already", wish.name));
-  map::OpenCut open;
-  open.created_ms = context.time_ms();
-  const std::string name = made_name(map, context.volume_names(), **found, open.created_ms, {});
-  const int64_t delete_at_s = (open.created_ms + base_snapshot_kept_ms) / 1000;
-  open.items.push_back({(*found)->id, name, {}, delete_at_s});
-  const auto make = [clone, name, home](Context& taken, const auto& snapshots) {
-    map::CloneVolume of_snapshot = clone;
-    of_snapshot.snapshot = snapshots.front();
-    make_volume(taken, of_snapshot, name, home);
-  };
-  when_clone_fits(
-      context, **found, home, wish.force,
-      [self = context.shared_from_this(), open, make] { take_snapshots(*self, open, make); });
-}
-
-// What else is asked for first: the move goes on for as long as it takes.
-void update_and_move(const ContextPtr& context, const map::UpdateVolume& update,
-                     const std::string& template_name, bool force) {
-  const auto start = [context, volume = update.volume, template_name, force](uint64_t) {
-    send_to_template(context, volume, template_name, force);
-  };
-  if (!update.rename && !update.size_bytes && !update.limits && update.tags.empty())
-    return start(0);
-  // Before anything is changed. A volume that is on its way is checked when that has been ended.
-  const bool unchecked = force || context->map().moves.contains(update.volume);
-  check_space(context, check_of_move(update.volume, 0, template_name, unchecked),
-              [context, update, start] { context->command(update, start); });
-}
-
-void volume_create(const ContextPtr& context) {
-  context->in_turn([context] {
-    Fields fields(context->json());
-    const Wish wish(fields, *context);
-    if (!wish.base_on.empty()) return create_of_volume(*context, fields, wish);
-    if (!wish.parent.empty()) return create_of_snapshot(*context, fields, wish);
-    create_empty(*context, fields, wish);
-  });
+// The update comes first, because the move goes on for as long as it takes.
+Reply update_and_move(Context& context, map::UpdateVolume update, std::string target, bool force) {
+  if (update.rename || update.size_bytes || update.limits || !update.tags.empty()) {
+    // Before anything is changed. A volume that is on its way is checked when that has been ended.
+    const bool unchecked = force || context.map().moves.contains(update.volume);
+    SP_AWAIT_CHECK(check_space(context, check_of_move(update.volume, 0, target, unchecked)));
+    SP_AWAIT_CHECK(context.propose(update));
+  }
+  SP_AWAIT_RETURN(send_to_template(context, update.volume, target, force));
 }
 
 // Of another member, only the service tells a share from an export.
@@ -285,72 +238,43 @@ Status check_may_shrink(const map::Map& map, VolumeId volume) {
   return {};
 }
 
-void volume_update(const ContextPtr& context) {
-  context->in_turn([context] {
-    auto found = context->volume(context->argument(0));
-    if (!found.ok()) return context->fail(found.error());
-    const map::Volume& volume = **found;
-    map::UpdateVolume update;
-    update.volume = volume.id;
-    Fields fields(context->json());
-    // Drivers take the name away: it is called by its id then.
-    if (!context->careful() && fields.text("rename") == "")
-      update.rename = "";
-    else
-      update.rename = fields.name("rename", NameKind::volume);
-    const std::string& bound_for =
-        context->careful() ? volume.template_name : destination_of(context->map(), volume);
-    const auto* const target =
-        wanted_template(fields, context->map(),
-                        Policy(fields, tenant_of(context->map(), context->caller())), bound_for);
-    update.size_bytes = fields.size("size");
-    update.shrink_ok = fields.boolean("shrinkOk").value_or(false);
-    if (const auto add = fields.size("sizeAdd")) {
-      if (update.size_bytes) fields.fault("size and sizeAdd exclude each other");
-      update.size_bytes = volume.size_bytes + *add;
-      update.shrink_ok = false;  // its writer may have made it larger before this is agreed
-      if (*update.size_bytes > limits::volume_bytes_max)
-        fields.fault(
-            fmt::format("sizeAdd: a volume has at most {}", format_size(limits::volume_bytes_max)));
-    }
-    if (const LimitsWish limits(fields); !limits.empty()) update.limits = limits.on(volume.limits);
-    update.tags = fields.tags("tags");
-    const bool force = read_force(fields);
-    if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-    if (update.size_bytes.value_or(UINT64_MAX) < volume.size_bytes) {
-      const Status status = check_may_shrink(context->map(), volume.id);
-      if (!status.ok()) return context->fail(names::refused, status.error().message());
-    }
-    if (target != nullptr && target->name != bound_for) {
-      // It would have the limits of one template on the disks of another.
-      if (!may_set_limits(context->map(), context->caller()) && target->limits != volume.limits)
-        return context->fail(names::forbidden,
-                             fmt::format("template '{}' has other I/O limits, and the tenant may "
-                                         "not set limits: clone the volume into that template",
-                                         target->name));
-      return update_and_move(context, update, target->name, force);
-    }
-    if (update.size_bytes || update.limits) return context->command_and_confirm(update);
-    context->command(update, [context](uint64_t) { context->reply_ok(); });
-  });
-}
-
-void volume_delete(const ContextPtr& context) {
-  delete_named(context, context->volume(context->argument(0)), context->argument(0), Kind::volume);
+Reply volume_update(Context& context, VolumeUpdate request, Fields& faults) {
+  SP_AWAIT_DONE(context.take_turn());
+  const map::Map& map = context.map();
+  SP_CO_TRY(const map::Volume* const volume, context.volume(request.volume));
+  const std::string bound_for =
+      context.careful() ? volume->template_name : destination_of(map, *volume);
+  const std::string target =
+      wanted_template(faults, map, request.placement, calling_tenant(context), bound_for);
+  map::UpdateVolume update{.volume = volume->id, .rename = request.rename, .tags = request.tags};
+  update.size_bytes = request.size;
+  update.shrink_ok = request.shrink_ok;
+  if (request.size_add) {
+    update.size_bytes = volume->size_bytes + *request.size_add;
+    update.shrink_ok = false;  // its writer may have made it larger before this is agreed
+    if (*update.size_bytes > limits::volume_bytes_max)
+      faults.fault(
+          fmt::format("sizeAdd: a volume has at most {}", format_size(limits::volume_bytes_max)));
+  }
+  if (!request.limits.empty()) update.limits = request.limits.on(volume->limits);
+  SP_CO_CHECK(faults.finish());
+  if (update.size_bytes.value_or(UINT64_MAX) < volume->size_bytes)
+    SP_CO_CHECK(check_may_shrink(map, volume->id));
+  if (target != bound_for) {
+    // It would have the limits of one template on the disks of another.
+    if (!may_set_limits(map, context.caller()) && map.templates.at(target).limits != volume->limits)
+      co_return error_named(names::forbidden,
+                            fmt::format("template '{}' has other I/O limits, and the tenant may "
+                                        "not set limits: clone the volume into that template",
+                                        target));
+    SP_AWAIT_RETURN(update_and_move(context, update, target, request.force));
+  }
+  if (update.size_bytes || update.limits) SP_AWAIT_RETURN(context.commit_and_confirm(update));
+  SP_AWAIT_RETURN(context.commit(update));
 }
 
 }  // namespace
 
-CallRows volume_change_calls() {
-  static constexpr Call rows[] = {
-      {"POST", "VolumeCreate", volume_create, "Create a volume.",
-       needs(Role::volumes, Scope::tenants)},
-      {"POST", "VolumeUpdate/{volume}", volume_update, "Change a volume.",
-       needs(Role::volumes, Scope::tenants)},
-      {"POST", "VolumeDelete/{volume}", volume_delete, "Delete a volume.",
-       needs(Role::volumes, Scope::tenants)},
-  };
-  return rows;
-}
+CallRows volume_change_calls() { return {volume_create, volume_update}; }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

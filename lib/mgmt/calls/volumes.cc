@@ -4,27 +4,32 @@
 #include <algorithm>
 #include <functional>
 
-#include "api/fields.h"
+#include "api/calls/lists.h"
+#include "api/calls/snapshots.h"
 #include "backup/volumecare/point.h"
-#include "mgmt/calls.h"
-#include "mgmt/holdings.h"
-#include "mgmt/views.h"
+#include "mgmt/planning/holdings.h"
+#include "mgmt/planning/views.h"
+#include "mgmt/requests/context.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-constexpr size_t members_max = 64;                    // of the rows of a list: more than there are
 constexpr uint64_t objects_described_max = 1u << 18;  // one TiB; a description has a line for each
 
-// What the path names: a volume or a snapshot.
-using Find = decltype(&Context::volume);
+// Handlers that answer with `view` of what the path names.
+using VolumeView = Reply (*)(Context&, const map::Volume*);
 
-const map::Volume* argument(Context& context, Find find) {
-  auto found = (context.*find)(context.argument(0));
-  if (found.ok()) return *found;
-  context.fail(found.error());
-  return nullptr;
+template <VolumeView view>
+Reply view_of_volume(Context& context) {
+  SP_TRY(const map::Volume* const volume, context.volume(context.argument(0)));
+  return view(context, volume);
+}
+
+template <VolumeView view>
+Reply view_of_snapshot(Context& context) {
+  SP_TRY(const map::Volume* const snapshot, context.snapshot(context.argument(0)));
+  return view(context, snapshot);
 }
 
 // What put_volume() says of care::row_members(), at a fraction of its cost: VolumeCare asks for all
@@ -43,35 +48,28 @@ void put_short_row(Json& json, const map::Map& map, const map::Volume& volume) {
     json.key("targetDeleteDate").number(lineage->second.delete_at_s);
 }
 
-void reply_list(const ContextPtr& context, const std::function<bool(const map::Volume&)>& chosen) {
-  Fields fields(context->json());
-  const std::vector<std::string> members = fields.texts("members", members_max);
-  if (const Status status = fields.finish(); !status.ok()) return context->fail(status.error());
-  const map::Map& map = context->map();
+Reply reply_list(Context& context, const std::vector<std::string>& members,
+                 const std::function<bool(const map::Volume&)>& chosen) {
+  const map::Map& map = context.map();
   const bool is_short = members == care::row_members();
   Json json(is_short ? std::vector<std::string>() : members);
   std::optional<Parents> parents;
-  if (!is_short) parents.emplace(map, &context->caller());
+  if (!is_short) parents.emplace(map, &context.caller());
   json.begin_array();
   for (const auto& [id, volume] : map.volumes) {
-    if (!is_shown(map, id) || !context->sees(id) || !chosen(volume)) continue;
+    if (!is_shown(map, id) || !context.sees(id) || !chosen(volume)) continue;
     json.begin_object();
     is_short ? put_short_row(json, map, volume) : put_volume(json, map, *parents, volume);
     json.end_object();
   }
-  json.end_array();
-  context->reply(json.take());
+  return json.end_array().take();
 }
 
-void reply_one(const ContextPtr& context, Find find) {
-  const map::Volume* volume = argument(*context, find);
-  if (volume == nullptr) return;
+Reply reply_one(Context& context, const map::Volume* volume) {
   Json json;
   json.begin_array().begin_object();
-  put_volume(json, context->map(), Parents(context->map(), &context->caller(), volume->id),
-             *volume);
-  json.end_object().end_array();
-  context->reply(json.take());
+  put_volume(json, context.map(), Parents(context.map(), &context.caller(), volume->id), *volume);
+  return json.end_object().end_array().take();
 }
 
 std::string_view volume_status(const SetStates::Summary& summary) {
@@ -106,17 +104,17 @@ std::vector<DiskId> draining_under(const map::Map& map, const map::Volume& volum
 }
 
 // `usage`: null: not asked for.
-void reply_status(const ContextPtr& context, const Usage* usage) {
-  const map::Map& map = context->map();
+std::string status_of_volumes(Context& context, const Usage* usage) {
+  const map::Map& map = context.map();
   const SetStates states(map);
   const DrainedSets draining = draining_sets(map);
-  const Parents parents(map, &context->caller());
+  const Parents parents(map, &context.caller());
   std::optional<Holdings> holdings;
   if (usage != nullptr) holdings.emplace(map, *usage);
   Json json;
   json.begin_object();
   for (const auto& [id, volume] : map.volumes) {
-    if (!is_shown(map, id) || !context->sees(id)) continue;
+    if (!is_shown(map, id) || !context.sees(id)) continue;
     const auto summary = states.of(volume);
     json.key(shown_name(map, volume)).begin_object();
     put_volume(json, map, parents, volume);
@@ -141,28 +139,25 @@ void reply_status(const ContextPtr& context, const Usage* usage) {
     }
     json.end_object();
   }
-  json.end_object();
-  context->reply(json.take());
+  return json.end_object().take();
 }
 
 void put_chain(Json& json, const std::vector<DiskId>& disks, uint64_t objects) {
   json.begin_object().put_number("count", objects).put_numbers("disks", disks).end_object();
 }
 
-void describe(const ContextPtr& context, Find find) {
-  const map::Volume* volume = argument(*context, find);
-  if (volume == nullptr) return;
-  const map::Map& map = context->map();
+Reply describe_objects(Context& context, const map::Volume* volume) {
+  const map::Map& map = context.map();
   const uint64_t objects = objects_of(*volume);
   if (objects > objects_described_max) {
-    return context->fail(names::not_supported,
-                         fmt::format("{} objects are not described one by one (at most {}): use "
-                                     "VolumeGetInfo or SnapshotGetInfo",
-                                     objects, objects_described_max));
+    return error_named(names::not_supported,
+                       fmt::format("{} objects are not described one by one (at most {}): use "
+                                   "VolumeGetInfo or SnapshotGetInfo",
+                                   objects, objects_described_max));
   }
   Json json;
   json.begin_object();
-  put_volume(json, map, Parents(map, &context->caller(), volume->id), *volume);
+  put_volume(json, map, Parents(map, &context.caller(), volume->id), *volume);
   json.key("objects").begin_array();
   for (uint64_t i = 0; i < objects; ++i) {
     const auto set = map.sets.find(map::set_of(map, *volume, static_cast<uint32_t>(i)));
@@ -181,14 +176,11 @@ void describe(const ContextPtr& context, Find find) {
     }
     json.end_array();
   });
-  json.end_array().end_object();
-  context->reply(json.take());
+  return json.end_array().end_object().take();
 }
 
-void get_info(const ContextPtr& context, Find find) {
-  const map::Volume* volume = argument(*context, find);
-  if (volume == nullptr) return;
-  const map::Map& map = context->map();
+Reply get_info(Context& context, const map::Volume* volume) {
+  const map::Map& map = context.map();
   std::map<std::vector<DiskId>, uint64_t> acting, target;
   std::map<DiskId, uint64_t> by_disk;
   for_each_set(map, *volume, [&](uint16_t index, uint64_t objects) {
@@ -200,7 +192,7 @@ void get_info(const ContextPtr& context, Find find) {
   });
   Json json;
   json.begin_object();
-  put_volume(json, map, Parents(map, &context->caller(), volume->id), *volume);
+  put_volume(json, map, Parents(map, &context.caller(), volume->id), *volume);
   json.put_number("disksCount", by_disk.size());
   json.key("objectsPerChain").begin_array();
   for (const auto& [disks, objects] : acting) put_chain(json, disks, objects);
@@ -208,36 +200,34 @@ void get_info(const ContextPtr& context, Find find) {
   for (const auto& [disks, objects] : target) put_chain(json, disks, objects);
   json.end_array().key("objectsPerDisk").begin_object();
   for (const auto& [disk, objects] : by_disk) json.put_number(std::to_string(disk), objects);
-  json.end_object().end_object();
-  context->reply(json.take());
+  return json.end_object().end_object().take();
 }
 
-void volumes_list(const ContextPtr& context) {
-  const map::Map& map = context->map();
-  reply_list(context, [&](const map::Volume& row) { return !map::is_snapshot(map, row.id); });
+Reply volumes_list(Context& context, VolumesList request) {
+  const map::Map& map = context.map();
+  return reply_list(context, request.members,
+                    [&](const map::Volume& row) { return !map::is_snapshot(map, row.id); });
 }
-void volume_list_one(const ContextPtr& context) { reply_one(context, &Context::volume); }
-void volume_describe(const ContextPtr& context) { describe(context, &Context::volume); }
-void volume_get_info(const ContextPtr& context) { get_info(context, &Context::volume); }
-void volumes_get_status(const ContextPtr& context) {
-  context->count_usage([context](const Usage& usage) { reply_status(context, &usage); });
-}
-void volumes_get_status_quick(const ContextPtr& context) { reply_status(context, nullptr); }
 
-void snapshots_list(const ContextPtr& context) {
-  const map::Map& map = context->map();
-  reply_list(context, [&](const map::Volume& row) { return map::is_snapshot(map, row.id); });
+Reply snapshots_list(Context& context, SnapshotsList request) {
+  const map::Map& map = context.map();
+  return reply_list(context, request.members,
+                    [&](const map::Volume& row) { return map::is_snapshot(map, row.id); });
 }
-void snapshot_list_one(const ContextPtr& context) { reply_one(context, &Context::snapshot); }
-void snapshot_describe(const ContextPtr& context) { describe(context, &Context::snapshot); }
-void snapshot_get_info(const ContextPtr& context) { get_info(context, &Context::snapshot); }
+
+Reply volumes_get_status(Context& context) {
+  SP_AWAIT_VALUE(const Usage usage, context.count_usage());
+  co_return status_of_volumes(context, &usage);
+}
+
+Reply volumes_get_status_quick(Context& context) { return status_of_volumes(context, nullptr); }
 
 // Those that were taken of it, whatever it was rolled back to since.
-void volume_list_snapshots(const ContextPtr& context) {
-  const map::Volume* volume = argument(*context, &Context::volume);
-  if (volume == nullptr) return;
-  const auto& lineages = context->map().lineages;
-  reply_list(context, [&](const map::Volume& row) {
+Reply volume_list_snapshots(Context& context, VolumeListSnapshots request, Fields& faults) {
+  SP_TRY(const map::Volume* const volume, context.volume(request.volume));
+  SP_CHECK(faults.finish());
+  const auto& lineages = context.map().lineages;
+  return reply_list(context, request.list.members, [&](const map::Volume& row) {
     const auto at = lineages.find(row.id);
     return at != lineages.end() && at->second.frozen && at->second.source == volume->id;
   });
@@ -246,36 +236,32 @@ void volume_list_snapshots(const ContextPtr& context) {
 }  // namespace
 
 CallRows volume_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "VolumesList", volumes_list, "List the volumes.",
-       needs(Role::viewer, Scope::tenants_and_hosts)},
-      {"GET", "Volume/{volume}", volume_list_one, "Return a list that contains only this volume.",
-       needs(Role::viewer, Scope::tenants_and_hosts)},
-      {"GET", "VolumeDescribe/{volume}", volume_describe,
-       "Describe a volume, with the disks of each of its objects.",
-       needs(Role::viewer, Scope::tenants_and_hosts)},
-      {"GET", "VolumeGetInfo/{volume}", volume_get_info,
-       "Describe a volume, with the number of its objects on each disk.",
-       needs(Role::viewer, Scope::tenants_and_hosts)},
-      {"GET", "VolumesGetStatus", volumes_get_status,
-       "Report the state of all volumes and snapshots.", needs(Role::viewer, Scope::tenants)},
-      {"GET", "VolumesGetStatusQuick", volumes_get_status_quick,
-       "Like VolumesGetStatus, but without the stored sizes.", needs(Role::viewer, Scope::tenants)},
-      {"GET", "SnapshotsList", snapshots_list, "List the snapshots.",
-       needs(Role::viewer, Scope::tenants_and_hosts)},
-      {"GET", "VolumeListSnapshots/{volume}", volume_list_snapshots,
-       "List the snapshots that were taken of one volume.", needs(Role::viewer, Scope::tenants)},
-      {"GET", "Snapshot/{snapshot}", snapshot_list_one,
-       "Return a list that contains only this snapshot.",
-       needs(Role::viewer, Scope::tenants_and_hosts)},
-      {"GET", "SnapshotDescribe/{snapshot}", snapshot_describe,
-       "Describe a snapshot, with the disks of each of its objects.",
-       needs(Role::viewer, Scope::tenants_and_hosts)},
-      {"GET", "SnapshotGetInfo/{snapshot}", snapshot_get_info,
-       "Describe a snapshot, with the number of its objects on each disk.",
-       needs(Role::viewer, Scope::tenants_and_hosts)},
-  };
-  return rows;
+  constexpr CallRule anyone = needs(Role::viewer, Scope::tenants_and_hosts);
+  return {
+      volumes_list,
+      snapshots_list,
+      volume_list_snapshots,
+      {VolumeListOne::call, view_of_volume<reply_one>},
+      {{"GET", "VolumeDescribe/{volume}",
+        "Describe a volume, with the disks of each of its objects.", anyone},
+       view_of_volume<describe_objects>},
+      {{"GET", "VolumeGetInfo/{volume}",
+        "Describe a volume, with the number of its objects on each disk.", anyone},
+       view_of_volume<get_info>},
+      {{"GET", "VolumesGetStatus", "Report the state of all volumes and snapshots.",
+        needs(Role::viewer, Scope::tenants), lists_all_members},
+       volumes_get_status},
+      {{"GET", "VolumesGetStatusQuick", "Like VolumesGetStatus, but without the stored sizes.",
+        needs(Role::viewer, Scope::tenants), lists_all_members},
+       volumes_get_status_quick},
+      {{"GET", "Snapshot/{snapshot}", "Return a list that contains only this snapshot.", anyone},
+       view_of_snapshot<reply_one>},
+      {{"GET", "SnapshotDescribe/{snapshot}",
+        "Describe a snapshot, with the disks of each of its objects.", anyone},
+       view_of_snapshot<describe_objects>},
+      {{"GET", "SnapshotGetInfo/{snapshot}",
+        "Describe a snapshot, with the number of its objects on each disk.", anyone},
+       view_of_snapshot<get_info>}};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

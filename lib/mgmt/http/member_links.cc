@@ -5,12 +5,12 @@
 
 #include "api/client.h"
 #include "api/client_forward.h"
-#include "mgmt/system/forms.h"
+#include "mgmt/planning/forms.h"
 #include "platform/base/lifetime.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -43,7 +43,7 @@ HttpQuestion http_question_of(const MemberQuestion& asked) {
 
 MemberAnswer member_answer_of(HttpAnswer answer) {
   using enum MemberAnswer::Outcome;
-  if (answer.ok()) return {answered, answer.status, std::move(answer.body)};
+  if (answer.ok()) return {answered, answer.status, std::move(answer.body), answer.reason};
   if (answer.outcome == HttpAnswer::Outcome::untrusted)
     return {not_sent, 0, "it proves none of the keys in the member list"};
   return {answer.outcome == HttpAnswer::Outcome::lost ? lost : not_sent, 0, answer.failure()};
@@ -155,4 +155,4 @@ std::shared_ptr<MemberLinks> make_member_links(std::shared_ptr<Keyring> keyring,
   return std::make_shared<HttpsLinks>(std::move(keyring), std::move(post));
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -9,7 +9,7 @@
 #include "mgmt/http/server.h"
 #include "mgmt/system/links.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 // Holds a MemberClaim.
 inline constexpr char member_header[] = "Sp-Member";
@@ -20,4 +20,4 @@ MemberClaim read_claim(const std::string& text);
 std::shared_ptr<MemberLinks> make_member_links(std::shared_ptr<Keyring> keyring,
                                                HttpServer::Post post);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -5,10 +5,10 @@
 
 #include "api/client_forward.h"
 #include "api/http_front.h"
-#include "mgmt/gate.h"
 #include "mgmt/http/member_links.h"
+#include "mgmt/requests/gate.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -77,4 +77,4 @@ Request origin_of(const httplib::Request& request, Keyring* keyring, const Gate*
   return asked;
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -6,16 +6,17 @@
 #pragma once
 #include "api/http_keyring.h"
 #include "api/request.h"
+#include "mgmt/planning/api_names.h"
 
 namespace httplib {
 struct Request;
 }
 
-namespace sp::api {
+namespace sp::mgmt {
 
 class Gate;
 
 // The method, the path, the token and the origin. `keyring` and `gate` may be null.
 Request origin_of(const httplib::Request& request, Keyring* keyring, const Gate* gate);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -2,7 +2,7 @@
 
 #include "cluster/map/node_addresses.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -45,4 +45,4 @@ void OtherAddresses::serve(const std::string& ip) {
                       {{"address", ip}, {"why", server.error().message()}});
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

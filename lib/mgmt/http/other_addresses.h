@@ -11,7 +11,7 @@
 #include "cluster/member/member.h"
 #include "mgmt/http/server.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 class OtherAddresses {
  public:
@@ -34,4 +34,4 @@ class OtherAddresses {
   io::Timer timer_;
 };
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

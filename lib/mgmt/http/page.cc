@@ -5,7 +5,7 @@
 #include <fstream>
 #include <sstream>
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -61,4 +61,4 @@ std::optional<PageFile> page_file(const PagePlaces& places, std::string_view pat
                               : "The page has no such file.\n"};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -6,7 +6,9 @@
 #include <string_view>
 #include <utility>
 
-namespace sp::api {
+#include "mgmt/planning/api_names.h"
+
+namespace sp::mgmt {
 
 struct PagePlaces {
   std::string folder;
@@ -29,4 +31,4 @@ inline constexpr std::pair<const char*, const char*> page_headers[] = {
     {"Referrer-Policy", "no-referrer"},
     {"Cache-Control", "no-cache"}};
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -8,7 +8,7 @@
 #include "api/errors.h"
 #include "platform/base/limits.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -90,7 +90,9 @@ std::optional<Response> Relay::send(const Request& request, const std::string& t
     return relay_error(error, fmt::format("the active management service, {}, does not know the "
                                           "key of this node: run the command there, or use a token",
                                           address));
-  if (answer.ok()) return Response{answer.status, std::move(answer.body)};
+  if (answer.ok())
+    return Response{
+        .status = answer.status, .body = std::move(answer.body), .reason = answer.reason};
   if (answer.outcome != HttpAnswer::Outcome::lost || !changes) return std::nullopt;
   return relay_error(names::timeout,
                      fmt::format("the answer of the active management service, {}, was lost: the "
@@ -98,4 +100,4 @@ std::optional<Response> Relay::send(const Request& request, const std::string& t
                                  address));
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -13,9 +13,9 @@
 #include <string>
 
 #include "api/client_forward.h"
-#include "mgmt/api.h"
+#include "mgmt/requests/api.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 class Relay {
  public:
@@ -39,4 +39,4 @@ class Relay {
   std::atomic<uint32_t> on_their_way_ = 0;
 };
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

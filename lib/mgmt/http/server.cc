@@ -12,14 +12,14 @@
 
 #include "api/errors.h"
 #include "api/http_front.h"
-#include "mgmt/audit_records.h"
-#include "mgmt/gate.h"
 #include "mgmt/http/origin.h"
 #include "mgmt/http/relay.h"
-#include "mgmt/token.h"
+#include "mgmt/planning/token.h"
+#include "mgmt/requests/audit_records.h"
+#include "mgmt/requests/gate.h"
 #include "platform/base/limits.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -202,6 +202,8 @@ class LibraryServer : public HttpServer {
   static void put(Response answer, httplib::Response& response) {
     response.status = answer.status;
     response.set_header("Content-Type", "application/json");
+    if (const std::string word(reason_word(answer.reason)); !word.empty())
+      response.set_header(reason_header, word);
     response.body = std::move(answer.body);
   }
 
@@ -281,4 +283,4 @@ Result<std::unique_ptr<HttpServer>> HttpServer::start(const io::Address& address
   return std::unique_ptr<HttpServer>(std::move(server));
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -16,11 +16,11 @@
 #include <string>
 
 #include "api/http_lobby.h"
-#include "mgmt/api.h"
 #include "mgmt/http/page.h"
+#include "mgmt/requests/api.h"
 #include "platform/io/net.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 struct HttpOptions {
   std::string token;  // requests with another one are refused here; empty: `handle` looks at it
@@ -51,4 +51,4 @@ class HttpServer {
   virtual io::Address address() const = 0;
 };
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -1,23 +1,30 @@
-#include "mgmt/jobs/audit_watch.h"
+// Runs the audit::Monitor of a management service that has an audit log.
+#include "audit/monitor.h"
+#include "mgmt/requests/job.h"
 
-#include "mgmt/core.h"
+namespace sp::mgmt {
 
-namespace sp::api {
+namespace {
 
-AuditWatch::AuditWatch(std::shared_ptr<Core> core)
-    : core_(std::move(core)), timer_(core_->host.reactor) {
-  if (!core_->options.access.audit) return;
-  monitor_.emplace(core_->host, *core_->options.access.audit, core_->options.self);
-  look();
+struct AuditMonitor : audit::Monitor {
+  explicit AuditMonitor(Core& core)
+      : Monitor(core.host, *core.options.access.audit, core.options.self) {}
+};
+
+// The monitor must keep ticking while a proposal waits for a quorum.
+Task<Status> watch_audit_log(Job& job) {
+  if (const auto command = job.core().shared<AuditMonitor>().tick(job.map()))
+    job.core().tasks.add(job.propose_or_report(*command));
+  return Status();
 }
 
-// The Store holds the requests that read it, and these hold the Core.
-AuditWatch::~AuditWatch() { core_->options.access.audit.reset(); }
+}  // namespace
 
-void AuditWatch::look() {
-  timer_.arm(std::chrono::seconds(1), [this] { look(); });
-  if (const auto command = monitor_->tick(core_->member.map()))
-    core_->member.command(*command, [](const Result<uint64_t>&) {});
+JobSpec audit_job() {
+  return {.name = "audit",
+          .run = watch_audit_log,
+          .also_when_inactive = true,
+          .has_work = [](Core& core) { return core.options.access.audit != nullptr; }};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

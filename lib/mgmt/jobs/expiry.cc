@@ -3,15 +3,14 @@
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls.h"
-#include "mgmt/jobs/departure_needs.h"
+#include "mgmt/jobs/purger.h"
+#include "mgmt/system/departure_needs.h"
 #include "platform/base/planted.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
-constexpr auto look_interval = std::chrono::seconds(1);
 constexpr uint32_t deletions_in_flight_max = 8;  // a large lot must not crowd out other changes
 constexpr auto look_again = std::chrono::milliseconds(100);  // while more of them are due
 
@@ -36,51 +35,47 @@ map::Command deletion(const map::Map& map, VolumeId snapshot, int64_t now_ms) {
   return map::PurgeVolumes{{{seen}, {}}, !seen.needed, now_ms, 0};
 }
 
-}  // namespace
-
-Expiry::Expiry(std::shared_ptr<Core> core)
-    : core_(std::move(core)), timer_(core_->host.reactor), purger_(core_) {}
-
-// Most maps have no snapshots: then there is nothing to wake up for.
-void Expiry::map_changed() {
-  if (timer_.armed() || core_->member.map().lineages.empty()) return;
-  timer_.arm(look_interval, [this] { look(); });
-}
-
-void Expiry::look() {
-  const map::Map& map = core_->member.map();
+// False if more are due than may be in flight.
+bool begin_due_deletions(Job& job) {
+  Core& core = job.core();
+  const map::Map& map = core.map();
+  ExpiryLocks& locks = core.shared<ExpiryLocks>();
   // The clock of this host may show anything.
-  const int64_t due_ms = SP_PLANTED_BUG(api_deletes_by_own_clock) ? core_->host.clock.wall_ms()
-                                                                  : core_->member.time().due_ms;
+  const int64_t due_ms = SP_PLANTED_BUG(api_deletes_by_own_clock) ? core.host.clock.wall_ms()
+                                                                  : core.member.time().due_ms;
   const int64_t now_s = due_ms / 1000;
-  bool any = false, more = false;
   map::LayersInUse in_use;
   std::optional<std::set<VolumeId>> needed_by_moves;
   for (const auto& [id, lineage] : map.lineages) {
     if (!lineage.frozen || lineage.delete_at_s == 0) continue;
-    any = true;
     if (!is_due(map, lineage, now_s, in_use) || lineage.cut != 0 || is_attached(map, id)) continue;
     if (map::move_that_needs(map, id) != nullptr || map::is_exported(map, id)) continue;
     if (map::is_in_transit(map, id) || map::departure_of(map, id) != nullptr) continue;
-    if (core_->updating.contains(id) || !core_->active()) continue;
-    if (!needed_by_moves) needed_by_moves = snapshots_needed_by_moves(*core_);
+    if (locks.kept.contains(id)) continue;
+    if (!needed_by_moves) needed_by_moves = snapshots_needed_by_moves(core);
     if (needed_by_moves->contains(id)) continue;
-    if (core_->expiring.size() < deletions_in_flight_max)
-      remove(id);
-    else
-      more = true;
+    if (locks.expiring.size() >= deletions_in_flight_max) return false;
+    const int64_t now_ms = std::max<int64_t>(core.member.time().now_ms, 0);
+    if (begin_purge(job, locks.expiring, id, deletion(map, id, now_ms)))
+      core.host.log.info("snapshot is deleted: its time has come, or nothing stands on it any more",
+                         {{"snapshot", shown_name(map, map.volumes.at(id))}});
   }
-  if (any) timer_.arm(more ? io::Duration(look_again) : look_interval, [this] { look(); });
+  return true;
 }
 
-// One that is refused, or whose outcome is not known, is looked at again.
-void Expiry::remove(VolumeId snapshot) {
-  if (!core_->expiring.insert(snapshot).second) return;
-  const map::Map& map = core_->member.map();
-  core_->host.log.info("snapshot is deleted: its time has come, or nothing stands on it any more",
-                       {{"snapshot", shown_name(map, map.volumes.at(snapshot))}});
-  purger_.propose(deletion(map, snapshot, std::max<int64_t>(core_->member.time().now_ms, 0)),
-                  [core = core_, snapshot] { core->expiring.erase(snapshot); });
+Task<Status> expire_snapshots(Job& job) {
+  while (job.core().active() && !begin_due_deletions(job))
+    SP_AWAIT_DONE(job.core().delay(look_again));
+  const auto has_date = [](const auto& row) { return row.second.delete_at_s != 0; };
+  if (std::none_of(job.map().lineages.begin(), job.map().lineages.end(), has_date)) {
+    job.report({});
+    SP_AWAIT_DONE(job.core().map_change());
+  }
+  co_return {};
 }
 
-}  // namespace sp::api
+}  // namespace
+
+JobSpec expiry_job() { return {"expiry", expire_snapshots}; }
+
+}  // namespace sp::mgmt

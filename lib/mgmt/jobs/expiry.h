@@ -1,29 +1,20 @@
-// Expiry: deletes snapshots whose time has come (map::Lineage::delete_at_s), where this service is
-// the active one, by the time of the whole cluster. Looks about once a second, and only while there
-// are snapshots with such a time; one that is attached, or not taken yet, stays until it can go.
-// Thread rule: one reactor.
+// The job that deletes snapshots whose time has come (map::Lineage::delete_at_s), by the time of
+// the whole cluster. One that is attached, or not taken yet, stays until it can go. ExpiryLocks,
+// which the Core shares, keep it from racing with a request. Thread rule: one reactor.
 #pragma once
-#include <memory>
+#include "mgmt/requests/core.h"
 
-#include "mgmt/jobs/purger.h"
-#include "platform/base/ids.h"
-#include "platform/io/reactor.h"
+namespace sp::mgmt {
 
-namespace sp::api {
+struct ExpiryLocks {
+  bool is_expiring(VolumeId snapshot) const { return expiring.contains(snapshot); }
+  // While the result lives, the snapshot is not deleted because of its date.
+  io::AtExit keep(VolumeId snapshot) {
+    return io::AtExit([this, at = kept.insert(snapshot)] { kept.erase(at); });
+  }
 
-struct Core;
-
-class Expiry {
- public:
-  explicit Expiry(std::shared_ptr<Core> core);
-  void map_changed();
-
- private:
-  void look();
-  void remove(VolumeId snapshot);
-  std::shared_ptr<Core> core_;
-  io::Timer timer_;
-  Purger purger_;
+  std::set<VolumeId> expiring;  // their deletion is proposed
+  std::multiset<VolumeId> kept;
 };
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -1,13 +1,13 @@
-#include "mgmt/jobs/healer.h"
-
+// Proposes HealDisks when mgmt/planning/healing.h says that it is due and fits, and undoes it for
+// disks that are back. Every management service watches and judges, so that each can tell sp-status
+// why healing waits. Only the active one proposes.
 #include <fmt/format.h>
-
 #include <algorithm>
-
-#include "mgmt/core.h"
+#include "mgmt/planning/healing.h"
+#include "mgmt/requests/job.h"
 #include "platform/base/probe.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -19,122 +19,125 @@ constexpr io::Duration healer_pause_max = std::chrono::minutes(1);
 // its nodes start one after the other. An election is much shorter.
 constexpr io::Duration healer_blind_max = std::chrono::minutes(1);
 
-}  // namespace
+struct HealingRetry {
+  io::Instant at{INT64_MIN / 2};
+  io::Backoff pauses{healer_pause_min, healer_pause_max};
+};
 
-Healer::Healer(std::shared_ptr<Core> core) : core_(std::move(core)), timer_(core_->host.reactor) {}
-
-void Healer::map_changed() {
-  const map::Map& map = core_->member.map();
-  core_->healing.forget_changed(map);
-  if (!timer_.armed() && map.cluster.feature_level >= map::level_of_healing)
-    timer_.arm(healer_look_interval, [this] { look(); });
-}
-
-std::vector<HealingVerdict> Healer::due(bool undo) const {
-  const map::Map& map = core_->member.map();
-  const io::Instant now = core_->host.clock.now();
-  auto verdicts = undo ? std::vector{judge_return(map, core_->healing, now)}
-                       : judge_templates(map, core_->healing, now, core_->time_ms());
+std::vector<HealingVerdict> due_verdicts(Core& core, bool undo) {
+  const map::Map& map = core.map();
+  HealingWatch& watch = core.shared<HealingWatch>();
+  const io::Instant now = core.now();
+  auto verdicts = undo ? std::vector{judge_return(map, watch, now)}
+                       : judge_templates(map, watch, now, core.time_ms());
   std::erase_if(verdicts, [](const HealingVerdict& verdict) { return !verdict.is_due(); });
   return verdicts;
 }
 
-void Healer::look() {
-  const io::Instant now = core_->host.clock.now();
-  HealingWatch& watch = core_->healing;
-  const bool has_lease = now < core_->member.lease_until();
-  if (now - leased_ > healer_blind_max) watch = {};
-  if (has_lease) leased_ = now;
-  watch.follow(core_->member.map(), now, core_->time_ms());
-  if (watch.down.empty()) heal_retry_ = {};
-  if (watch.back.empty()) undo_retry_ = {};
-  if (watch.is_idle()) return;
-  timer_.arm(healer_look_interval, [this] { look(); });
-  if (attempt_ || !has_lease) return;
-  // Disks that are back come first: they may be what the others need.
-  for (const bool undo : {true, false}) {
-    const std::vector<HealingVerdict> verdicts = due(undo);
-    // The pause after one template's obstacle does not hold for a new failure.
-    const bool is_new = !undo && std::ranges::any_of(verdicts, [&watch](const auto& verdict) {
-      return std::exchange(watch.tried[verdict.group], verdict.disks) != verdict.disks;
-    });
-    if (is_new) heal_retry_ = {};
-    if (now < (undo ? undo_retry_ : heal_retry_).at || verdicts.empty()) continue;
-    attempt_ = Attempt{.undo = undo};
-    return count();
-  }
-}
-
-void Healer::count() {
-  if (core_->options.usage == nullptr) return ask_reports();
-  core_->options.usage->ask(lifetime_.guard([this](const Usage& usage) {
-    attempt_->usage = usage;
-    ask_reports();
-  }));
-}
-
-// It decides in the turn of changes (Context::in_turn), so that it and the space check of a request
-// never promise the same space.
-void Healer::ask_reports() {
-  core_->member.reports(lifetime_.guard([this](Result<std::vector<member::ServiceReport>> reports) {
-    if (!reports.ok()) return end_attempt(false);
-    attempt_->reports = std::move(reports).value();
-    core_->changes.emplace_back(lifetime_.guard([this] { decide(); }));
-    if (core_->changes.size() == 1) core_->changes.front()();
-  }));
-}
-
-void Healer::decide() {
-  for (const HealingVerdict& verdict : due(attempt_->undo))
-    if (const auto command = fitting_command(verdict); command && core_->active())
-      return propose(*command);
-  end_attempt(true);
-}
-
-std::optional<map::HealDisks> Healer::fitting_command(const HealingVerdict& verdict) {
-  const map::Map& map = core_->member.map();
-  auto& misfit = attempt_->undo ? core_->healing.of_back : core_->healing.of_down[verdict.group];
+std::optional<map::HealDisks> fitting_command(Core& core, const HealingVerdict& verdict, bool undo,
+                                              const Reports& reports, const Usage& usage) {
+  const map::Map& map = core.map();
+  HealingWatch& watch = core.shared<HealingWatch>();
+  auto& misfit = undo ? watch.of_back : watch.of_down[verdict.group];
   misfit = {verdict.disks, std::nullopt};
   for (const std::vector<DiskId>& disks : choices_of(map, verdict)) {
-    if (!attempt_->undo && map::obstacle_to_healing(map, disks, core_->time_ms(), verdict.group))
-      continue;
-    const map::HealDisks command{disks, attempt_->undo, core_->time_ms(), verdict.group};
-    const auto obstacle = misfit_of(map, command, attempt_->reports, attempt_->usage);
+    if (!undo && map::obstacle_to_healing(map, disks, core.time_ms(), verdict.group)) continue;
+    const map::HealDisks command{disks, undo, core.time_ms(), verdict.group};
+    const auto obstacle = misfit_of(map, command, reports, usage);
     if (!obstacle) return command;
     if (!misfit.obstacle) misfit.obstacle = obstacle;
   }
-  if (!core_->active() || !misfit.obstacle) return std::nullopt;
+  if (!core.active() || !misfit.obstacle) return std::nullopt;
   SP_PROBE(mgmt_healing_does_not_fit);
   if (!verdict.obstacle || verdict.obstacle->kind != misfit.obstacle->kind)
-    core_->host.log.warning(
+    core.host.log.warning(
         "healing waits",
         {{"disks", fmt::to_string(fmt::join(verdict.disks, ","))}, {"why", misfit.obstacle->why}});
   return std::nullopt;
 }
 
-// A command that is refused, or whose outcome is not known, is judged again by the next map.
-void Healer::propose(const map::HealDisks& command) {
-  const auto disks = std::make_shared<std::string>(fmt::to_string(fmt::join(command.disks, ",")));
-  core_->member.command(command, lifetime_.guard([this, disks](const Result<uint64_t>& agreed) {
-    Log& log = core_->host.log;
-    if (!agreed.ok())
-      log.info("healing is tried again", {{"disks", *disks}, {"why", agreed.error().message()}});
-    else if (attempt_->undo)
-      log.info("healed disks are back, and get their share again", {{"disks", *disks}});
+// Yields whether a command was agreed. It holds the turn, so that it and the space check of a
+// request never promise the same space.
+Task<Result<bool>> attempt_healing(Core& core, bool undo) {
+  SP_AWAIT_VALUE(const Usage usage, core.count_usage());
+  SP_AWAIT(const Reports reports, core.reports());
+  SP_AWAIT_VALUE(const auto turn, core.turn.acquire());
+  const std::vector<HealingVerdict> verdicts = due_verdicts(core, undo);
+  for (const HealingVerdict& verdict : verdicts) {
+    const auto command = fitting_command(core, verdict, undo, reports, usage);
+    if (!command || !core.active()) continue;
+    SP_AWAIT_CHECK(core.propose(*command));
+    const std::string disks = fmt::to_string(fmt::join(command->disks, ","));
+    Log& log = core.host.log;
+    if (undo)
+      log.info("healed disks are back, and get their share again", {{"disks", disks}});
     else
-      log.warning("the copies of disks that stay down are rebuilt elsewhere", {{"disks", *disks}});
-    if (agreed.ok()) heal_retry_ = {};
-    end_attempt(true);
-  }));
+      log.warning("the copies of disks that stay down are rebuilt elsewhere", {{"disks", disks}});
+    co_return true;
+  }
+  co_return false;
 }
 
-void Healer::end_attempt(bool has_turn) {
-  Retry& retry = attempt_->undo ? undo_retry_ : heal_retry_;
-  const io::Duration delay = std::chrono::seconds(map::heal_after_s(core_->member.map().cluster));
-  retry.pause = std::clamp(retry.pause * 2, healer_pause_min, std::min(delay, healer_pause_max));
-  retry.at = core_->host.clock.now() + retry.pause;
-  attempt_.reset();
-  if (has_turn) core_->pass_turn();
+// Disks that are back come first: they may be what the others need.
+Task<> heal_if_due(Job& job, HealingRetry& heal_retry, HealingRetry& undo_retry) {
+  Core& core = job.core();
+  const bool undo = core.now() >= undo_retry.at && !due_verdicts(core, true).empty();
+  if (!undo) {
+    const std::vector<HealingVerdict> verdicts = due_verdicts(core, false);
+    // The pause after one template's obstacle does not hold for a new failure.
+    const auto is_new = [&tried =
+                             core.shared<HealingWatch>().tried](const HealingVerdict& verdict) {
+      return std::exchange(tried[verdict.group], verdict.disks) != verdict.disks;
+    };
+    if (std::ranges::any_of(verdicts, is_new)) heal_retry = {};
+    if (verdicts.empty()) job.report({});
+    if (verdicts.empty() || core.now() < heal_retry.at) co_return;
+  }
+  SP_AWAIT_VALUE(const Result<bool> healed, attempt_healing(core, undo));
+  job.report(healed.ok() ? Status() : healed.error());
+  if (healed.ok() && *healed) heal_retry = {};
+  HealingRetry& retry = undo ? undo_retry : heal_retry;
+  const io::Duration delay = std::chrono::seconds(map::heal_after_s(core.map().cluster));
+  retry.at = core.now() + std::max(healer_pause_min, std::min(retry.pauses.next(), delay));
 }
 
-}  // namespace sp::api
+Task<> notice_short_outages(Core& core) {
+  while (true) {
+    SP_AWAIT_DONE(core.map_change());
+    core.shared<HealingWatch>().forget_changed(core.map());
+  }
+}
+
+// The watch goes on during an attempt.
+Task<Status> watch_disks(Job& job) {
+  Core& core = job.core();
+  HealingWatch& watch = core.shared<HealingWatch>();
+  HealingRetry heal_retry, undo_retry;
+  io::Instant leased;  // when it last looked at a map that was known to be current
+  const Task<> noticing = notice_short_outages(core);
+  Task<> attempt;
+  while (true) {
+    SP_AWAIT_DONE(core.delay(healer_look_interval));
+    if (core.now() - leased > healer_blind_max) watch = {};
+    if (core.has_lease()) leased = core.now();
+    watch.follow(core.map(), core.now(), core.time_ms());
+    if (watch.down.empty()) heal_retry = {};
+    if (watch.back.empty()) undo_retry = {};
+    if (watch.is_idle() && !attempt.is_pending()) {
+      job.report({});
+      SP_AWAIT_DONE(core.map_change());
+    } else if (!attempt.is_pending() && core.has_lease()) {
+      attempt = heal_if_due(job, heal_retry, undo_retry);
+    }
+  }
+}
+
+bool may_heal(Core& core) { return core.map().cluster.feature_level >= map::level_of_healing; }
+
+}  // namespace
+
+JobSpec healing_job() {
+  return {.name = "healing", .run = watch_disks, .also_when_inactive = true, .has_work = may_heal};
+}
+
+}  // namespace sp::mgmt

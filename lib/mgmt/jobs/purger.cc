@@ -1,29 +1,33 @@
 #include "mgmt/jobs/purger.h"
 
-#include "mgmt/core.h"
 #include "platform/io/buggify.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
 constexpr uint32_t purge_late_ms_max = 3000;
 
-}  // namespace
-
-void Purger::propose(map::Command command, std::function<void()> over) {
-  const auto send = [core = core_.get()](const map::Command& what, std::function<void()> then) {
-    core->member.command(what, [then = std::move(then)](const Result<uint64_t>&) { then(); });
-  };
-  const uint32_t draw =
-      command.is<map::PurgeVolumes>() ? SP_BUGGIFY(api_purges_late, core_->host) : 0;
-  if (draw == 0) return send(command, std::move(over));
-  if (draw % 2 == 0) std::exchange(over, [] {})();  // its answer is lost, too
-  late_.remove_if([](const io::Timer& timer) { return !timer.armed(); });
-  const auto work = std::make_shared<std::function<void()>>(
-      [send, command = std::move(command), over = std::move(over)] { send(command, over); });
-  late_.emplace_back(core_->host.reactor)
-      .arm(std::chrono::milliseconds(1 + draw / 2 % purge_late_ms_max), [work] { (*work)(); });
+// For the simulator: as when no beacon leads for a while.
+Task<> propose_late(Job& job, map::Command command, uint32_t draw) {
+  SP_AWAIT_DONE(job.core().delay(std::chrono::milliseconds(1 + draw / 2 % purge_late_ms_max)));
+  SP_AWAIT_DONE(job.propose_or_report(std::move(command)));
 }
 
-}  // namespace sp::api
+}  // namespace
+
+bool begin_purge(Job& job, std::set<VolumeId>& pending, VolumeId volume, map::Command command) {
+  if (pending.contains(volume)) return false;
+  Core& core = job.core();
+  const uint32_t draw =
+      command.is<map::PurgeVolumes>() ? SP_BUGGIFY(api_purges_late, core.host) : 0;
+  const bool loses_answer = draw != 0 && draw % 2 == 0;
+  if (!loses_answer) pending.insert(volume);
+  core.tasks.add(draw == 0 ? job.propose_or_report(command) : propose_late(job, command, draw),
+                 [&pending, volume, loses_answer](Nothing) {
+                   if (!loses_answer) pending.erase(volume);
+                 });
+  return true;
+}
+
+}  // namespace sp::mgmt

@@ -1,26 +1,11 @@
-// Purger: proposes the deletions that this service makes without a request. The simulator has them
-// agreed late, as when no beacon leads for a while. Thread rule: one reactor.
+// The deletions that this service makes without a request. Thread rule: one reactor.
 #pragma once
-#include <functional>
-#include <list>
-#include <memory>
+#include "mgmt/requests/job.h"
 
-#include "cluster/map/command.h"
-#include "platform/io/reactor.h"
+namespace sp::mgmt {
 
-namespace sp::api {
+// Proposes the deletion unless `pending` has the volume, and keeps it there until the outcome is
+// known. The job's next look finds it due again after a failure. False: it was pending already.
+bool begin_purge(Job& job, std::set<VolumeId>& pending, VolumeId volume, map::Command command);
 
-struct Core;
-
-class Purger {
- public:
-  explicit Purger(std::shared_ptr<Core> core) : core_(std::move(core)) {}
-  // `over`: it is agreed or refused, or its outcome is unknown.
-  void propose(map::Command command, std::function<void()> over);
-
- private:
-  std::shared_ptr<Core> core_;
-  std::list<io::Timer> late_;
-};
-
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -1,49 +1,53 @@
-#include "mgmt/jobs/sealer.h"
-
+// Proposes the steps of mgmt/planning/sealing.h, one at a time. It runs in every management
+// service, because the active one may be on a new node that cannot open the secrets yet. A step
+// that another service has overtaken is stale.
 #include <fmt/format.h>
-
 #include "cluster/map/host_secrets.h"
-#include "mgmt/core.h"
-#include "mgmt/sealing.h"
+#include "mgmt/planning/sealing.h"
+#include "mgmt/requests/job.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
 constexpr io::Duration sealing_step_pause = std::chrono::milliseconds(10);
-// After a failure. An inactive service also leaves so much time to the active one.
-constexpr io::Duration sealing_retry_pause = std::chrono::seconds(1);
+constexpr io::Duration active_service_lead = std::chrono::seconds(1);
 
-}  // namespace
-
-Sealer::Sealer(std::shared_ptr<Core> core) : core_(std::move(core)), timer_(core_->host.reactor) {}
-
-std::string Sealer::situation() const {
-  const map::Map& map = core_->member.map();
+// All that can make another step necessary.
+std::string sealing_situation(const map::Map& map) {
   const map::Sealing* const sealing = map::sealing_of(map);
   if (sealing == nullptr) return "";
   return fmt::format("{} {} {} {}", sealing->revision, map.cluster.trust_version, map.nodes.size(),
                      map.cluster.recovery_key);
 }
 
-void Sealer::map_changed() {
-  if (is_busy_ || seen_ == situation()) return;
-  seen_ = situation();
-  if (timer_.armed() && core_->in_place()) return;
-  timer_.arm(core_->in_place() ? sealing_step_pause : sealing_retry_pause, [this] { look(); });
+Task<Status> seal_secrets(Job& job) {
+  Core& core = job.core();
+  for (bool has_proposed = false;;) {
+    const std::string seen = sealing_situation(core.map());
+    const bool leads = has_proposed || core.in_place();
+    SP_AWAIT_DONE(core.delay(leads ? sealing_step_pause : active_service_lead));
+    if (!leads && seen != sealing_situation(core.map())) continue;
+    std::optional<map::Command> step;
+    {  // the opened keys do not stay in memory during a wait
+      SP_CO_TRY(const auto keys, wire::open_keys(core.map(), core.options.access.node_keys.get()));
+      step = next_sealing_step(core.map(), core.options.self.node, keys, core.host.random);
+    }
+    has_proposed = step.has_value();
+    if (step) SP_AWAIT_CHECK(core.propose(*step));
+    job.report({});
+    while (!step && seen == sealing_situation(core.map())) SP_AWAIT_DONE(core.map_change());
+  }
 }
 
-void Sealer::look() {
-  const map::Map& map = core_->member.map();
-  const auto keys = wire::open_keys(map, core_->options.access.node_keys.get());
-  if (!keys.ok()) return timer_.arm(sealing_retry_pause, [this] { look(); });
-  const auto step = next_sealing_step(map, core_->options.self.node, *keys, core_->host.random);
-  if (!step) return;
-  is_busy_ = true;
-  core_->member.command(*step, life_.guard([this](const Result<uint64_t>& agreed) {
-    is_busy_ = false;
-    timer_.arm(agreed.ok() ? sealing_step_pause : sealing_retry_pause, [this] { look(); });
-  }));
+}  // namespace
+
+JobSpec sealing_job() {
+  return {.name = "sealing",
+          .run = seal_secrets,
+          .also_when_inactive = true,
+          .has_work = [](Core& core) { return map::sealing_of(core.map()) != nullptr; },
+          .retry_max = std::chrono::seconds(1)};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

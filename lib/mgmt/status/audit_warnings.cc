@@ -6,9 +6,9 @@
 
 #include "audit/store.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/sealing.h"
+#include "mgmt/planning/sealing.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -55,4 +55,4 @@ void secret_warnings(const map::Map& map, Findings& findings) {
                                 node, some_of(hosts)));
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

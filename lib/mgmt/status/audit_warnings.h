@@ -2,16 +2,17 @@
 #pragma once
 #include "api/findings.h"
 #include "cluster/map/map.h"
+#include "mgmt/planning/api_names.h"
 
 namespace sp::audit {
 class Store;
 }
 
-namespace sp::api {
+namespace sp::mgmt {
 
 // `store` is that of the service `self`, or null.
 void audit_warnings(const map::Map& map, ServiceId self, const audit::Store* store, int64_t now_ms,
                     Findings& findings);
 void secret_warnings(const map::Map& map, Findings& findings);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -3,13 +3,13 @@
 
 #include <algorithm>
 
-#include "mgmt/band_state.h"
-#include "mgmt/erasure.h"
+#include "mgmt/planning/band_state.h"
+#include "mgmt/planning/erasure.h"
+#include "mgmt/planning/planned_warnings.h"
+#include "mgmt/planning/stop_text.h"
 #include "mgmt/status/parts.h"
-#include "mgmt/status/planned_warnings.h"
-#include "mgmt/stop_text.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -158,4 +158,4 @@ void put_bands(Json& json, const map::Map& map, const Reports& reports, int64_t 
   json.put_number("stripesLost", lost).put_number("stripesWrong", wrong).end_object();
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

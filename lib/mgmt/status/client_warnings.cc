@@ -6,10 +6,10 @@
 
 #include "api/fields.h"
 #include "cluster/wire/small_device.h"
-#include "mgmt/in_use.h"
+#include "mgmt/requests/in_use.h"
 #include "platform/base/client_id.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 std::vector<std::string> attached_to(const map::Map& map, NodeId node) {
   std::vector<std::string> names;
@@ -89,4 +89,4 @@ void small_device_warnings(const map::Map& map, const std::vector<member::Servic
           some_of(devices)));
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -5,12 +5,12 @@
 #include <set>
 
 #include "api/fields.h"
+#include "mgmt/planning/planned_warnings.h"
+#include "mgmt/planning/views.h"
 #include "mgmt/status/parts.h"
-#include "mgmt/status/planned_warnings.h"
-#include "mgmt/views.h"
 #include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -281,4 +281,4 @@ void put_waiting(Json& json, const map::Map& map, const Reports& reports, const 
   find_unreachable(map, reports, findings);
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

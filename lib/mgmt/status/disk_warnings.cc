@@ -11,7 +11,7 @@
 #include "cluster/map/suspension.h"
 #include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -119,4 +119,4 @@ void disk_warnings(const map::Map& map, const std::vector<member::ServiceReport>
   find_lost(map, reports, findings);
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -4,14 +4,14 @@
 #include <algorithm>
 
 #include "cluster/map/suspension.h"
-#include "mgmt/down_reasons.h"
-#include "mgmt/room.h"
+#include "mgmt/planning/down_reasons.h"
+#include "mgmt/planning/room.h"
 #include "mgmt/status/encryption_warnings.h"
 #include "mgmt/status/parts.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -125,4 +125,4 @@ FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, Fin
   return full;
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -4,7 +4,7 @@
 
 #include "cluster/map/encryption_rules.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -56,4 +56,4 @@ void encryption_warnings(const map::Map& map, const std::vector<member::ServiceR
                               map.cluster.encryption_paused ? ". The conversion is paused" : ""));
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -4,8 +4,9 @@
 
 #include "api/findings.h"
 #include "cluster/member/member.h"
+#include "mgmt/planning/api_names.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 bool is_locked(const wire::Stranger& stranger);
 bool is_locked(const std::vector<member::ServiceReport>& reports, const map::Disk& disk);
@@ -13,4 +14,4 @@ bool is_locked(const std::vector<member::ServiceReport>& reports, const map::Dis
 void encryption_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                          Findings& findings);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -4,12 +4,12 @@
 #include "cluster/map/taken_of.h"
 #include "cluster/map/target_rules.h"
 #include "cluster/meter/names.h"
-#include "mgmt/calls.h"
-#include "mgmt/holdings.h"
+#include "mgmt/planning/holdings.h"
+#include "mgmt/planning/views.h"
+#include "mgmt/requests/context.h"
 #include "mgmt/status/parts.h"
-#include "mgmt/views.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -79,7 +79,7 @@ void put_disk_figures(Json& json, const map::Map& map) {
 
 void put_figures(Json& json, Context& context, const Reports& reports, const Findings& findings) {
   const map::Map& map = context.map();
-  json.key("figures").begin_object().put_boolean("active", context.active());
+  json.key("figures").begin_object().put_boolean("active", context.core().active());
   put_finding_counts(json, findings);
   put_node_figures(json, map, reports, context.time_ms());
   put_service_figures(json, map);
@@ -95,42 +95,39 @@ void put_figures(Json& json, Context& context, const Reports& reports, const Fin
 
 namespace {
 
-void space_figures(const ContextPtr& context) {
-  context->count_usage([context](const Usage& usage) {
-    const map::Map& map = context->map();
-    const Holdings holdings(map, usage);
-    Json json;
-    json.begin_object().put_boolean("whole", usage.missing.empty()).key("volumes").begin_array();
-    for (const auto& [id, volume] : map.volumes) {
-      if (!is_shown(map, id)) continue;
-      json.begin_object().put("id", global_id(map, id));
-      json.put("name", shown_name(map, volume)).put("template", volume.template_name);
-      if (!volume.tenant.empty())
-        json.put("tenant", map::owner_text(map::owner_named(map, volume.tenant)));
-      if (map::is_snapshot(map, id)) {
-        const map::GlobalId of = map::taken_of(map, id);
-        json.put("of", global_id(of.cluster, of.serial));
-      }
-      json.put_number("size", volume.size_bytes);
-      if (usage.missing.empty()) json.put_number("stored", holdings.of(id).stored);
-      json.key("tags").begin_object();
-      for (const auto& [name, value] : volume.tags) json.put(name, value);
-      json.end_object().end_object();
+Reply space_figures(Context& context) {
+  SP_AWAIT_VALUE(const Usage usage, context.count_usage());
+  const map::Map& map = context.map();
+  const Holdings holdings(map, usage);
+  Json json;
+  json.begin_object().put_boolean("whole", usage.missing.empty()).key("volumes").begin_array();
+  for (const auto& [id, volume] : map.volumes) {
+    if (!is_shown(map, id)) continue;
+    json.begin_object().put("id", global_id(map, id));
+    json.put("name", shown_name(map, volume)).put("template", volume.template_name);
+    if (!volume.tenant.empty())
+      json.put("tenant", map::owner_text(map::owner_named(map, volume.tenant)));
+    if (map::is_snapshot(map, id)) {
+      const map::GlobalId of = map::taken_of(map, id);
+      json.put("of", global_id(of.cluster, of.serial));
     }
-    context->reply(json.end_array().end_object().take());
-  });
+    json.put_number("size", volume.size_bytes);
+    if (usage.missing.empty()) json.put_number("stored", holdings.of(id).stored);
+    json.key("tags").begin_object();
+    for (const auto& [name, value] : volume.tags) json.put(name, value);
+    json.end_object().end_object();
+  }
+  co_return json.end_array().end_object().take();
 }
 
 }  // namespace
 
 CallRows figure_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpSpaceFigures", space_figures,
-       "Report the size, the stored bytes and the tags of each volume and snapshot, for "
-       "sp-stat(8).",
-       needs(Role::viewer)},
-  };
-  return rows;
+  return {{{"GET", "SpSpaceFigures",
+            "Report the size, the stored bytes and the tags of each volume and snapshot, for "
+            "sp-stat(8).",
+            needs(Role::viewer)},
+           space_figures}};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -7,7 +7,7 @@
 
 #include "cluster/map/band_rules.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -64,4 +64,4 @@ void healing_warnings(const map::Map& map, const HealingWatch& watch, io::Instan
                   healing_disks_text(healed), lacks_copies(map) ? "are being" : "were"));
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

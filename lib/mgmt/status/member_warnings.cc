@@ -4,10 +4,10 @@
 #include "api/fields.h"
 #include "mgmt/status/parts.h"
 #include "mgmt/system/keeper.h"
-#include "mgmt/system/passing.h"
+#include "mgmt/system/move_progress.h"
 #include "mgmt/system/peers.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -41,10 +41,11 @@ void add_waiting_moves(Context& context, Findings& findings) {
 void add_refused_moves(Context& context, Findings& findings) {
   const map::Map& map = context.map();
   std::map<ClusterId, std::vector<std::string>> refused;
+  const auto& progress = context.core().shared<MoveProgress>().departures;
   for (const auto& [id, row] : map.departures) {
-    const auto news = context.core().departures.find(id);
+    const auto news = progress.find(id);
     if (row.phase != map::DeparturePhase::handed_over || is_silent(context.core(), row.to) ||
-        news == context.core().departures.end())
+        news == progress.end())
       continue;
     const auto& since = news->second.refused_since;
     if (!since || context.host().clock.now() - *since < refused_after) continue;
@@ -62,9 +63,10 @@ void add_stalled_moves(Context& context, Findings& findings) {
   constexpr auto stalled_after = std::chrono::minutes(5);
   const map::Map& map = context.map();
   std::map<ClusterId, std::vector<std::string>> stalled;
+  const auto& progress = context.core().shared<MoveProgress>().departures;
   for (const auto& [id, row] : map.departures) {
-    const auto news = context.core().departures.find(id);
-    if (!row.is_open() || row.is_in_doubt || news == context.core().departures.end()) continue;
+    const auto news = progress.find(id);
+    if (!row.is_open() || row.is_in_doubt || news == progress.end()) continue;
     const auto& since = news->second.stuck_since;
     if (!since || context.host().clock.now() - *since < stalled_after) continue;
     const VolumeId first = row.volumes.empty() ? row.snapshot : row.volumes.front();
@@ -82,7 +84,7 @@ void add_stalled_moves(Context& context, Findings& findings) {
 void put_members(Json& json, Context& context) {
   const map::MemberList& list = context.map().system_members;
   const ClusterId self = context.map().cluster.id;
-  SystemKeeper& keeper = *context.core().system;
+  SystemKeeper& keeper = context.core().shared<SystemKeeper>();
   const map::SystemMember* const recorder = map::recorder_of(list);
   std::multimap<std::string_view, const map::SystemMember*> by_name;
   if (!map::peers_of(list, self).empty())
@@ -110,7 +112,7 @@ void put_system(Json& json, Context& context, Findings& findings) {
   if (peers.empty()) return;
   put_members(json.key("system").begin_object(), context);
   json.end_object();
-  const Courier& courier = context.core().system->courier();
+  const Courier& courier = context.core().shared<SystemKeeper>().courier();
   for (const map::SystemMember* const peer : peers) {
     // The reason is left out. It changes, and would undo an acknowledgement.
     if (courier.is_unreachable(*peer))
@@ -122,4 +124,4 @@ void put_system(Json& json, Context& context, Findings& findings) {
   add_stalled_moves(context, findings);
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

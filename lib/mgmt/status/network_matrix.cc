@@ -7,7 +7,7 @@
 
 #include "cluster/map/node_addresses.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -135,4 +135,4 @@ std::vector<NetworkMatrix::Fault> NetworkMatrix::explain(wire::WayState state,
   return faults;
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

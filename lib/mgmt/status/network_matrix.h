@@ -11,8 +11,9 @@
 #include "api/findings.h"
 #include "api/value.h"
 #include "cluster/member/member.h"
+#include "mgmt/planning/api_names.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 class NetworkMatrix {
  public:
@@ -56,4 +57,4 @@ class NetworkMatrix {
 
 constexpr bool is_bad(wire::WayState state) { return state > wire::WayState::good; }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

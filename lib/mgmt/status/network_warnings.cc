@@ -8,7 +8,7 @@
 #include "mgmt/status/network_matrix.h"
 #include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -134,4 +134,4 @@ void NetworkMatrix::put_figures(Json& json) const {
   json.end_array();
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -10,7 +10,7 @@
 #include "cluster/wire/handshake.h"
 #include "platform/base/units.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -186,4 +186,4 @@ void node_warnings(const map::Map& map, const std::vector<member::ServiceReport>
   add_epoll_servers(map, reports, findings);
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

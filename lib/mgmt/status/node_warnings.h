@@ -6,10 +6,11 @@
 #include "api/findings.h"
 #include "cluster/map/map.h"
 #include "cluster/member/member.h"
+#include "mgmt/planning/api_names.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 void node_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                    const wire::ClusterTime& time, Findings& findings);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -12,9 +12,9 @@
 #include "api/value.h"
 #include "cluster/map/map.h"
 #include "cluster/member/member.h"
-#include "mgmt/split_plan.h"
+#include "mgmt/planning/split_plan.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 class Context;
 
@@ -46,7 +46,8 @@ void token_warnings(const map::Map& map, int64_t now_ms, Findings& findings);
 // status/member_warnings.cc
 void put_members(Json& json, Context& context);                     // into an open object
 void put_system(Json& json, Context& context, Findings& findings);  // nothing in no system
+void job_warnings(Context& context, Findings& findings);
 // status/figures.cc
 void put_figures(Json& json, Context& context, const Reports& reports, const Findings& findings);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -2,10 +2,10 @@
 #include <fmt/format.h>
 
 #include "cluster/map/split_rules.h"
-#include "mgmt/split_plan.h"
+#include "mgmt/planning/split_plan.h"
 #include "mgmt/status/parts.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 // A coded template takes days to split, and an administrator may have reasons to wait. So only a
 // split that is over in minutes keeps the cluster from being healthy.
@@ -29,4 +29,4 @@ void split_warnings(const map::Map& map, const Reports& reports, const SplitMisf
   }
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

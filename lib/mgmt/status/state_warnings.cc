@@ -5,10 +5,10 @@
 #include <algorithm>
 
 #include "cluster/map/host_secrets.h"
-#include "mgmt/down_reasons.h"
+#include "mgmt/planning/down_reasons.h"
 #include "mgmt/status/encryption_warnings.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -99,4 +99,4 @@ void state_warnings(const map::Map& map, const std::vector<member::ServiceReport
   add_lost_secrets(map, findings);
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

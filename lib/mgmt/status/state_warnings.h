@@ -7,10 +7,11 @@
 #include "api/findings.h"
 #include "cluster/map/map.h"
 #include "cluster/member/member.h"
+#include "mgmt/planning/api_names.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 void state_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                     Findings& findings);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

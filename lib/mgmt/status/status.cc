@@ -8,10 +8,13 @@
 #include "api/fields.h"
 #include "cluster/map/row_walk.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/calls.h"
-#include "mgmt/drive_states.h"
-#include "mgmt/erasure.h"
-#include "mgmt/settings.h"
+#include "mgmt/planning/drive_states.h"
+#include "mgmt/planning/erasure.h"
+#include "mgmt/planning/planned_warnings.h"
+#include "mgmt/planning/settings.h"
+#include "mgmt/planning/target_views.h"
+#include "mgmt/planning/trash_room.h"
+#include "mgmt/requests/context.h"
 #include "mgmt/status/audit_warnings.h"
 #include "mgmt/status/client_warnings.h"
 #include "mgmt/status/disk_warnings.h"
@@ -20,13 +23,10 @@
 #include "mgmt/status/network_matrix.h"
 #include "mgmt/status/node_warnings.h"
 #include "mgmt/status/parts.h"
-#include "mgmt/status/planned_warnings.h"
 #include "mgmt/status/state_warnings.h"
 #include "mgmt/status/target_warnings.h"
-#include "mgmt/target_views.h"
-#include "mgmt/trash_room.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 std::string service_text(ServiceId id) {
   if (map::is_host(id.node)) return fmt::format("client on host {}", id.node);
@@ -180,10 +180,9 @@ const Reports& known_reports(const Result<Reports>& reports) {
 }
 
 // All members but the findings, into an open object.
-Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>& reports) {
-  const map::Map& map = context->map();
-  const bool quorum =
-      map.index != 0 && context->host().clock.now() < context->member().lease_until();
+Findings put_parts(Json& json, Context& context, const Result<Reports>& reports) {
+  const map::Map& map = context.map();
+  const bool quorum = map.index != 0 && context.host().clock.now() < context.member().lease_until();
   const Reports& known = known_reports(reports);
   Findings findings;
   if (!quorum)
@@ -192,8 +191,8 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
     findings.warn(FindingCode::network, "no reports of services: " + reports.error().message());
   if (quorum && !map.cluster.active_mgmt)
     findings.warn(FindingCode::service_down, "no management service is active");
-  put_cluster(json, *context, quorum);
-  const int64_t now_ms = context->time_ms();
+  put_cluster(json, context, quorum);
+  const int64_t now_ms = context.time_ms();
   put_nodes(json, map, now_ms, findings);
   put_services(json, map, now_ms, findings);
   put_targets(json, map, known, now_ms, findings);
@@ -207,90 +206,77 @@ Findings put_parts(Json& json, const ContextPtr& context, const Result<Reports>&
   put_waiting(json, map, known, full, findings);
   const NetworkMatrix networks(map, known);
   networks.put_summary(json);
-  put_system(json, *context, findings);
+  put_system(json, context, findings);
   if (quorum) {
     networks.find(findings);
     planned_warnings(map, known, now_ms, findings);
-    healing_warnings(map, context->core().healing, context->host().clock.now(), now_ms, findings);
-    node_warnings(map, known, context->member().time(), findings);
-    split_warnings(map, known, context->core().split_misfits, findings);
-    token_warnings(map, context->time_ms(), findings);
+    healing_warnings(map, context.core().shared<HealingWatch>(), context.host().clock.now(), now_ms,
+                     findings);
+    node_warnings(map, known, context.member().time(), findings);
+    split_warnings(map, known, context.core().shared<SplitMisfits>(), findings);
+    token_warnings(map, context.time_ms(), findings);
     state_warnings(map, known, findings);
-    audit_warnings(map, context->self(), context->core().options.access.audit.get(), now_ms,
+    audit_warnings(map, context.self(), context.core().options.access.audit.get(), now_ms,
                    findings);
     secret_warnings(map, findings);
     encryption_warnings(map, known, findings);
-    disk_warnings(map, known, context->time_ms(), findings);
+    disk_warnings(map, known, context.time_ms(), findings);
     small_device_warnings(map, known, findings);
     find_early_deletions(map, now_ms, findings);
+    job_warnings(context, findings);
     drives.find(findings);
   }
-  if (const auto& warnings = context->core().options.access.certificate_warnings) {
+  if (const auto& warnings = context.core().options.access.certificate_warnings) {
     for (std::string& text : warnings()) findings.warn(FindingCode::certificate, std::move(text));
   }
   return findings;
 }
 
-void report_status(const ContextPtr& context, const Result<Reports>& reports, bool figures) {
+Reply report_status(Context& context, bool figures) {
+  Result<Reports> reports = Reports();
+  if (context.member().connected()) {
+    SP_AWAIT_VALUE(reports, context.reports());
+  } else {
+    reports = Error(Code::unreachable,
+                    service_text(context.self()) + " waits for " + context.member().waits_for());
+  }
   Json json;
   const Findings findings =
       with_acknowledged(put_parts(json.begin_object(), context, reports),
-                        pairs_of(context->map(), acknowledged_bucket), context->time_ms());
+                        pairs_of(context.map(), acknowledged_bucket), context.time_ms());
   put_findings(json, findings);
   if (figures) {
-    put_figures(json, *context, known_reports(reports), findings);
-    NetworkMatrix(context->map(), known_reports(reports)).put_figures(json);
+    put_figures(json, context, known_reports(reports), findings);
+    NetworkMatrix(context.map(), known_reports(reports)).put_figures(json);
   }
-  json.end_object();
-  context->reply(json.take());
+  co_return json.end_object().take();
 }
 
-void ask_for_status(const ContextPtr& context, bool figures) {
-  if (!context->member().connected())
-    return report_status(context,
-                         Error(Code::unreachable, service_text(context->self()) + " waits for " +
-                                                      context->member().waits_for()),
-                         figures);
-  context->reports(
-      [context, figures](Context::Reports reports) { report_status(context, reports, figures); });
-}
+Reply status_summary(Context& context) { return report_status(context, false); }
+Reply status_figures(Context& context) { return report_status(context, true); }
 
-void status_summary(const ContextPtr& context) { ask_for_status(context, false); }
-void status_figures(const ContextPtr& context) { ask_for_status(context, true); }
-
-void status_acknowledge(const ContextPtr& context) {
-  context->reports([context](const Context::Reports& reports) {
-    if (!reports.ok()) return context->fail(reports.error());
-    Json unused;
-    const auto made =
-        acknowledge(context->json(), put_parts(unused.begin_object(), context, reports),
-                    pairs_of(context->map(), acknowledged_bucket), context->time_ms());
-    if (!made.ok()) return context->fail(made.error());
-    const auto answer = [context, done = *made] {
-      Json json;
-      json.begin_object().put_boolean("ok", true).put_number("generation", context->map().index);
-      done.put(json);
-      context->reply(json.end_object().take());
-    };
-    made->changes.empty() ? answer()
-                          : put_pairs(context, acknowledged_bucket, made->changes, answer);
-  });
+Reply status_acknowledge(Context& context, SpAcknowledge request) {
+  SP_AWAIT(const Reports reports, context.reports());
+  Json unused, json;
+  SP_CO_TRY(const auto made,
+            acknowledge(request, put_parts(unused.begin_object(), context, reports),
+                        pairs_of(context.map(), acknowledged_bucket), context.time_ms()));
+  if (!made.changes.empty()) SP_AWAIT_CHECK(context.put_pairs(acknowledged_bucket, made.changes));
+  json.begin_object().put_boolean("ok", true).put_number("generation", context.map().index);
+  made.put(json);
+  co_return json.end_object().take();
 }
 
 }  // namespace
 
 CallRows status_calls() {
-  static constexpr Call rows[] = {
-      {"GET", "SpStatus", status_summary, "Report the health of the cluster.", needs(Role::viewer),
-       even_without_quorum},
-      {"GET", "SpFigures", status_figures, "Like SpStatus, with additional figures for sp-stat(8).",
-       needs(Role::viewer), even_without_quorum},
-      {"POST", "SpAcknowledge", status_acknowledge,
-       "Lower the current warnings with one code, such as DISK-DOWN, to notes, which do not affect "
-       "the health of the cluster; see sp-status(8).",
-       needs(Role::operator_)},
-  };
-  return rows;
+  return {{{"GET", "SpStatus", "Report the health of the cluster.", needs(Role::viewer),
+            even_without_quorum},
+           status_summary},
+          {{"GET", "SpFigures", "Like SpStatus, with additional figures for sp-stat(8).",
+            needs(Role::viewer), even_without_quorum},
+           status_figures},
+          status_acknowledge};
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

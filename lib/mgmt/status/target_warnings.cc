@@ -8,10 +8,10 @@
 #include "api/fields.h"
 #include "cluster/map/share_options.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/status/planned_warnings.h"
-#include "mgmt/target_views.h"
+#include "mgmt/planning/planned_warnings.h"
+#include "mgmt/planning/target_views.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -155,4 +155,4 @@ void put_targets(Json& json, const map::Map& map, const Reports& reports, int64_
       findings.warn(FindingCode::target_trouble, map::target_text(service) + ": " + trouble.text);
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

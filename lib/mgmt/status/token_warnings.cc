@@ -4,7 +4,7 @@
 #include "api/findings.h"
 #include "mgmt/status/parts.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -83,4 +83,4 @@ void token_warnings(const map::Map& map, int64_t now_ms, Findings& findings) {
                     some_of(suspended)));
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

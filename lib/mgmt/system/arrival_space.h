@@ -2,18 +2,15 @@
 // to copy, whichever member they come from. The destination keeps these amounts in its memory, and
 // each source repeats them while it has moves. Thread rule: the reactor's.
 #pragma once
-#include <functional>
-
 #include "mgmt/system/machine.h"
-#include "mgmt/system/peers.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 // At the source.
-std::map<map::MoveId, BytesByTemplate> bytes_under_way(const Core& core, ClusterId to);
-void put_space_wanted(Json& json, const BytesToMove& bytes);  // into the open object of the step
+BytesByMove bytes_under_way(Core& core, ClusterId to);
+void add_space_wanted(CheckStep& step, const BytesToMove& bytes);
 
-// At the destination. Runs `then` if the move fits. Otherwise the step fails.
-void reserve_space(const PeerStep& step, const std::function<void()>& then);
+// At the destination, for a step with `bytes`. Fails if the move does not fit.
+Task<Status> reserve_space(Core& core, const CheckStep& step);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -10,18 +10,17 @@
 #include "cluster/map/loss_rules.h"
 #include "cluster/map/set_rules.h"
 #include "cluster/map/tenant_rules.h"
-#include "mgmt/calls/nodes.h"
-#include "mgmt/in_use.h"
+#include "mgmt/planning/forms.h"
+#include "mgmt/planning/security_points.h"
+#include "mgmt/requests/in_use.h"
 #include "mgmt/system/arrival_space.h"
-#include "mgmt/system/forms.h"
 #include "mgmt/system/machine.h"
 #include "mgmt/system/move_guards.h"
-#include "mgmt/system/peers.h"
 #include "mgmt/system/publisher.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -29,7 +28,7 @@ constexpr int64_t clocks_apart_max_ms = 60'000;  // dates of deletion go along
 constexpr auto cut_poll = std::chrono::milliseconds(5);
 
 Status check_moved_rows(Core& core, map::MoveId id, const map::Manifest& manifest) {
-  const map::Map& map = core.member.map();
+  const map::Map& map = core.map();
   std::map<std::string, map::TenantUsage> added;
   for (const map::MovedRow& row : manifest.rows) {
     if (!map.templates.contains(row.template_name))
@@ -69,15 +68,13 @@ Status check_moved_rows(Core& core, map::MoveId id, const map::Manifest& manifes
   return {};
 }
 
-Status check_arrival(const PeerStep& step, const map::Manifest& manifest) {
-  if (std::abs(step.json["now"].integer_or_zero() - step.core->time_ms()) > clocks_apart_max_ms)
+Status check_arrival(Core& core, const CheckStep& step) {
+  if (std::abs(step.now_ms - core.time_ms()) > clocks_apart_max_ms)
     return Error(Code::refused, "its clock differs by more than a minute; set the clocks");
-  SP_CHECK(check_keys_of_nodes(step.map()));
-  SP_CHECK(
-      check_moved_rows(*step.core, unpacked<map::MoveId>(step.json["move"]).value_or(0), manifest));
-  SP_CHECK(check_guards(step.map(), manifest, step.json));
-  return check_same_care(step.map(), manifest, step.json["care"].text_or_empty(),
-                         step.json["templates"]);
+  SP_CHECK(check_keys_of_nodes(core.map()));
+  SP_CHECK(check_moved_rows(core, step.move.value, step.manifest.value));
+  SP_CHECK(check_guards(core.map(), step));
+  return check_same_care(core.map(), step);
 }
 
 // PrepareArrival checks this too, but then writes are held already.
@@ -108,132 +105,151 @@ map::MoveId move_of_command(const map::Command& command, ClusterId from) {
   return 0;
 }
 
-class MoveStep : public std::enable_shared_from_this<MoveStep> {
- public:
-  MoveStep(PeerStep step, map::MoveId id, std::vector<map::Command> commands)
-      : step_(std::move(step)), id_(id), commands_(std::move(commands)) {}
+const map::Arrival* find_arrival(const map::Map& map, map::MoveId id) {
+  const auto row = map.arrivals.find(id);
+  return row == map.arrivals.end() ? nullptr : &row->second;
+}
 
-  void next() {
-    const map::Arrival* const row = arrival();
-    if (row != nullptr && row->from != step_.from) return step_.done(malformed_step());
-    const auto in_cut = [this](VolumeId id) { return map::in_open_cut(step_.map(), id); };
-    // The beacons close each cut in a few seconds.
-    if (row != nullptr && std::ranges::any_of(row->copies, in_cut) && step_.core->active())
-      return step_.core->after(cut_poll, [self = shared_from_this()] { self->next(); });
-    if (done_ == commands_.size()) return step_.json["keys"].is_null() ? reply(false) : settle();
-    const map::Command& command = commands_[done_++];
-    if (SP_PLANTED_BUG(arrival_after_timeout) && command.is<map::PrepareArrival>()) {
-      const map::Arrive arrive{id_, command.get_if<map::PrepareArrival>()->manifest};
-      step_.core->after(std::chrono::seconds(10), [core = step_.core, arrive] {
-        core->member.command(arrive, [](const Result<uint64_t>&) {});
-      });
-    }
-    step_.propose(command, [self = shared_from_this(),
-                            fences = command.is<map::BeginCopy>()](uint64_t index) {
-      self->log_agreed(self->commands_[self->done_ - 1]);
-      fences ? self->confirm(index) : self->next();
-    });
+Step::Reply answer_check(Core& core, ClusterId, CheckStep step) {
+  CheckStep::Answer answer;
+  // The source learns in its next step that the move has ended here.
+  if (const map::Arrival* const row = find_arrival(core.map(), step.move.value);
+      row != nullptr && row->phase != map::ArrivalPhase::expected)
+    co_return encode(answer);
+  SP_CO_CHECK(check_arrival(core, step));
+  if (step.bytes)
+    SP_AWAIT_CHECK(reserve_space(core, step));
+  else
+    SP_CO_CHECK(check_disks_serve(core.map(), step.manifest.value));
+  answer.has_guards = true;
+  auto& up = answer.up.emplace();
+  for (const map::MovedAttachment& moved : step.manifest.value.attachments) {
+    const ClientId number = map::number_of(core.map(), moved.client);
+    up.emplace_back(number != 0 && is_up(core.map(), number));
   }
+  co_return encode(answer);
+}
 
- private:
-  const map::Arrival* arrival() const {
-    const auto row = step_.map().arrivals.find(id_);
-    return row == step_.map().arrivals.end() ? nullptr : &row->second;
+// The beacons close each cut in a few seconds. Fails for the move of another source.
+Task<Status> await_closed_cuts(Core& core, ClusterId from, map::MoveId id) {
+  const auto in_cut = [&core](VolumeId copy) { return map::in_open_cut(core.map(), copy); };
+  while (true) {
+    const map::Arrival* const row = find_arrival(core.map(), id);
+    if (row != nullptr && row->from != from) co_return malformed_step();
+    if (row == nullptr || std::ranges::none_of(row->copies, in_cut) || !core.active()) co_return {};
+    SP_AWAIT_DONE(core.delay(cut_poll));
   }
+}
 
-  // sp-system(7) lists the steps.
-  void log_agreed(const map::Command& command) const {
-    Log& log = step_.core->host.log;
-    const std::string move = hex_text(id_), from = member_name(step_.map(), step_.from);
-    if (command.is<map::ExpectArrival>())
-      log.debug("a move is expected", {{"step", 1}, {"move", move}, {"from", from}});
-    if (command.is<map::PrepareArrival>())
-      log.debug("a move is prepared", {{"step", 5}, {"move", move}, {"from", from}});
-    if (command.is<map::Arrive>())
-      log.info("a move has arrived", {{"step", 8}, {"move", move}, {"from", from}});
+// sp-system(7) lists the steps.
+void log_arrival_step(Core& core, ClusterId source, map::MoveId id, const map::Command& agreed) {
+  Log& log = core.host.log;
+  const std::string move = hex_text(id), from = member_name(core.map(), source);
+  if (agreed.is<map::ExpectArrival>())
+    log.debug("a move is expected", {{"step", 1}, {"move", move}, {"from", from}});
+  if (agreed.is<map::PrepareArrival>())
+    log.debug("a move is prepared", {{"step", 5}, {"move", move}, {"from", from}});
+  if (agreed.is<map::Arrive>())
+    log.info("a move has arrived", {{"step", 8}, {"move", move}, {"from", from}});
+}
+
+// Only for the planted bug.
+Task<> arrive_unasked(Core& core, map::PrepareArrival prepared) {
+  SP_AWAIT_DONE(core.delay(std::chrono::seconds(10)));
+  SP_AWAIT_DONE(io::best_effort(core.propose(map::Arrive{prepared.id, prepared.manifest})));
+}
+
+// The source frees its data only when others find the volumes here, also after a rebuild.
+Task<bool> is_arrival_settled(Core& core, map::MoveId id, std::vector<map::DirectoryKey> keys) {
+  const map::Arrival* const row = find_arrival(core.map(), id);
+  const uint64_t index = row != nullptr ? row->ended_index : 0;
+  SP_AWAIT_VALUE(const bool is_listed, core.shared<Publisher>().when_listed(std::move(keys)));
+  if (!is_listed) SP_PROBE(system_arrival_not_listed);
+  if (!is_listed && !SP_PLANTED_BUG(departure_ends_unlisted)) co_return false;
+  SP_AWAIT_RETURN(ask_state_copies(core, index));
+}
+
+MoveStep::Answer describe_arrival(const map::Map& map, map::MoveId id, bool is_settled) {
+  map::Arrival row = map.arrivals.contains(id) ? map.arrivals.at(id) : map::Arrival();
+  for (VolumeId& snapshot : row.snapshots) {
+    if (!map.volumes.contains(snapshot)) snapshot = 0;
   }
-
-  void confirm(uint64_t index) {
-    step_.core->member.confirm(index, limits::api_confirm_timeout,
-                               [self = shared_from_this()](const Status& status) {
-                                 if (self->step_.core->closed) return;
-                                 status.ok() ? self->next() : self->step_.done(status.error());
-                               });
+  std::vector<uint32_t> generations;
+  for (const VolumeId copy : row.copies) {
+    const auto first = map.attachments.lower_bound({copy, 0});
+    const bool is_attached = first != map.attachments.end() && first->second.volume == copy;
+    generations.push_back(is_attached ? first->second.generation : 0);
   }
+  return {{std::move(row)}, {std::move(generations)}, is_settled};
+}
 
-  // The source frees its data only when others find the volumes here, also after a rebuild.
-  void settle() {
-    auto keys = unpacked<std::vector<map::DirectoryKey>>(step_.json["keys"]);
-    if (!keys) return step_.done(malformed_step());
-    const uint64_t index = arrival() != nullptr ? arrival()->ended_index : 0;
-    step_.core->publisher->when_listed(std::move(*keys), [self = shared_from_this(),
-                                                          index](bool is_listed) {
-      if (!is_listed) SP_PROBE(system_arrival_not_listed);
-      if (!is_listed && !SP_PLANTED_BUG(departure_ends_unlisted)) return self->reply(false);
-      ask_state_copies(*self->step_.core, index, [self](bool is_kept) { self->reply(is_kept); });
-    });
+Step::Reply answer_move(Core& core, ClusterId from, MoveStep step) {
+  const map::MoveId id = step.move.value;
+  const auto is_allowed = [from, id](const PackedCommand& command) {
+    return command.value.author() == nullptr && move_of_command(command.value, from) == id;
+  };
+  if (id == 0 || !std::ranges::all_of(step.commands, is_allowed)) co_return malformed_step();
+  for (const PackedCommand& packed : step.commands) {
+    const map::Command& command = packed.value;
+    SP_AWAIT_CHECK(await_closed_cuts(core, from, id));
+    if (SP_PLANTED_BUG(arrival_after_timeout) && command.is<map::PrepareArrival>())
+      core.tasks.add(arrive_unasked(core, *command.get_if<map::PrepareArrival>()));
+    SP_AWAIT(const uint64_t index, core.propose(command));
+    log_arrival_step(core, from, id, command);
+    // Each earlier writer must be fenced before this one writes.
+    if (command.is<map::BeginCopy>())
+      SP_AWAIT_CHECK(core.confirm(index, limits::api_confirm_timeout));
   }
-
-  void reply(bool is_settled) const {
-    const map::Map& map = step_.map();
-    map::Arrival row = arrival() != nullptr ? *arrival() : map::Arrival();
-    for (VolumeId& id : row.snapshots) {
-      if (!map.volumes.contains(id)) id = 0;
-    }
-    std::vector<uint32_t> generations;
-    for (const VolumeId copy : row.copies) {
-      const auto first = map.attachments.lower_bound({copy, 0});
-      const bool is_attached = first != map.attachments.end() && first->second.volume == copy;
-      generations.push_back(is_attached ? first->second.generation : 0);
-    }
-    Json json;
-    json.begin_object().put("arrival", packed(row)).put("generations", packed(generations));
-    step_.done(json.put_boolean("settled", is_settled).end_object().take());
+  SP_AWAIT_CHECK(await_closed_cuts(core, from, id));
+  bool is_settled = false;
+  if (step.keys) {
+    SP_AWAIT_VALUE(is_settled, is_arrival_settled(core, id, std::move(step.keys->value)));
   }
-
-  const PeerStep step_;
-  const map::MoveId id_;
-  const std::vector<map::Command> commands_;
-  size_t done_ = 0;
-};
+  co_return encode(describe_arrival(core.map(), id, is_settled));
+}
 
 }  // namespace
 
-void answer_check(const PeerStep& step) {
-  const auto manifest = unpacked<map::Manifest>(step.json["manifest"]);
-  if (!manifest) return step.done(malformed_step());
-  // The source learns in its next step that the move has ended here.
-  const auto known = step.map().arrivals.find(unpacked<map::MoveId>(step.json["move"]).value_or(0));
-  if (known != step.map().arrivals.end() && known->second.phase != map::ArrivalPhase::expected)
-    return step.done(std::string("{}"));
-  if (const Status status = check_arrival(step, *manifest); !status.ok())
-    return step.done(status.error());
-  const auto reply = [step, attachments = manifest->attachments] {
-    Json json;
-    json.begin_object().put_boolean("guards", true).key("up").begin_array();
-    for (const map::MovedAttachment& moved : attachments) {
-      const ClientId number = map::number_of(step.map(), moved.client);
-      json.boolean(number != 0 && is_up(step.map(), number));
-    }
-    step.done(json.end_array().end_object().take());
-  };
-  if (!step.json["bytes"].is_null()) return reserve_space(step, reply);
-  const Status status = check_disks_serve(step.map(), *manifest);
-  status.ok() ? reply() : step.done(status.error());
+void CheckStep::fields(Schema& v) {
+  v("move", move);
+  v("manifest", manifest);
+  v("now", now_ms);
+  v("care", care);
+  v("templates", templates);
+  v("encrypts", encrypts);
+  v("protection", protection);
+  v("keepsMachine", keeps_machine, as::newer);
+  v("generations", generations);
+  v("bytes", bytes);
+  v("images", images);
+  v("underWay", under_way);
+  v("newBytes", new_bytes);
 }
 
-void answer_move(const PeerStep& step) {
-  const auto id = unpacked<map::MoveId>(step.json["move"]);
-  if (id.value_or(0) == 0) return step.done(malformed_step());
-  std::vector<map::Command> commands;
-  for (const Value& text : step.json["commands"].elements()) {
-    const auto bytes = unpacked_bytes(text);
-    auto command = bytes ? map::decode(*bytes) : std::nullopt;
-    if (!command || command->author() != nullptr || move_of_command(*command, step.from) != id)
-      return step.done(malformed_step());
-    commands.push_back(std::move(*command));
-  }
-  std::make_shared<MoveStep>(step, id.value_or(0), std::move(commands))->next();
+void CheckStep::Answer::fields(Schema& v) {
+  v("guards", has_guards, as::optional);
+  v("up", up);
+  v.check(!up || std::ranges::all_of(*up, &Value::boolean), "up: expected booleans");
 }
 
-}  // namespace sp::api
+bool CheckStep::Answer::is_up(size_t attachment) const {
+  return up && attachment < up->size() && *(*up)[attachment].boolean();
+}
+
+void MoveStep::fields(Schema& v) {
+  v("move", move);
+  v("commands", commands);
+  v("keys", keys);
+}
+
+void MoveStep::Answer::fields(Schema& v) {
+  v("arrival", arrival);
+  v("generations", generations);
+  v("settled", is_settled);
+  v.check(map::is_sound(arrival.value) && generations.value.size() == arrival.value.copies.size(),
+          "arrival: its lists do not match");
+}
+
+StepRows arrival_steps() { return {answer_check, answer_move}; }
+
+}  // namespace sp::mgmt

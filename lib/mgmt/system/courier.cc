@@ -3,13 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <set>
 
 #include "api/errors.h"
 #include "api/value.h"
 #include "cluster/map/tenant_rules.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -25,18 +24,18 @@ Value error_in(const MemberAnswer& answer) {
   return body.ok() ? body->take("error") : Value();
 }
 
-// The addresses in the reverse order of trying: `known`, which has answered last, is at the end.
+// The addresses in the order of trying: `known`, which has answered last, is the first.
 // A member lists its addresses node by node. So the neighbours of `known` are on other networks,
 // and one of them belongs to the same service. If a network fails, only one attempt waits for it.
-std::vector<std::string> nearest_last(const std::vector<std::string>& addresses,
-                                      const std::string& known) {
+std::vector<std::string> nearest_first(const std::vector<std::string>& addresses,
+                                       const std::string& known) {
   const auto middle = static_cast<size_t>(std::ranges::find(addresses, known) - addresses.begin());
   std::vector<std::string> ordered;
-  for (size_t distance = addresses.size(); distance > 0; --distance) {
-    if (distance <= middle) ordered.push_back(addresses[middle - distance]);
-    if (middle + distance < addresses.size()) ordered.push_back(addresses[middle + distance]);
-  }
   if (middle < addresses.size()) ordered.push_back(known);
+  for (size_t distance = 1; distance <= addresses.size(); ++distance) {
+    if (middle + distance < addresses.size()) ordered.push_back(addresses[middle + distance]);
+    if (distance <= middle) ordered.push_back(addresses[middle - distance]);
+  }
   return ordered;
 }
 
@@ -76,8 +75,8 @@ io::Duration Courier::silence_of(const map::SystemMember& member) const {
 }
 
 size_t Courier::open_requests(const map::SystemMember& member) const {
-  return static_cast<size_t>(std::ranges::count_if(errands_, [&](const Errand& errand) {
-    return errand.membership == member.membership && !errand.question.is_brief;
+  return static_cast<size_t>(std::ranges::count_if(pending_, [&](const PendingRequest& request) {
+    return request.membership == member.membership && !request.question.is_brief;
   }));
 }
 
@@ -92,46 +91,54 @@ std::string Courier::trouble_of(const map::SystemMember& member) const {
   return is_known ? route->second.trouble : "it does not answer";
 }
 
-void Courier::send(const map::SystemMember& to, Request request, Kind kind, Done done) {
+Task<MemberAnswer> Courier::send(const map::SystemMember& to, Request request, Kind kind) {
   Route& route = routes_.try_emplace(to.membership, Route{clock_.now()}).first->second;
   // The pause is over. Only a tick ends the request, and that must happen within silence_max.
   if (route.heard > clock_.now()) route.heard = clock_.now() - tick_gap_max;
-  errands_.push_back(
-      {to.membership,
-       {to.id, to.contact.keys, "", std::move(request), kind == Kind::brief, kind != Kind::single},
-       std::move(done),
-       clock_.now(),
-       map::listed_words(to.contact.addresses)});
-  begin_round(std::prev(errands_.end()));
+  MemberQuestion question{
+      to.id, to.contact.keys, "", std::move(request), kind == Kind::brief, kind != Kind::single};
+  return Task<MemberAnswer>::from_callback(
+      [&](auto done) { deliveries_.add(deliver(to, std::move(question)), done); });
 }
 
-void Courier::begin_round(Errands::iterator errand) {
-  errand->untried = nearest_last(errand->addresses, routes_.at(errand->membership).address);
-  if (!errand->untried.empty()) try_next(errand);
+Task<MemberAnswer> Courier::deliver(map::SystemMember to, MemberQuestion question) {
+  const bool is_brief = question.is_brief;
+  const auto request =
+      pending_.insert(pending_.end(), {to.membership, std::move(question), clock_.now()});
+  const io::AtExit ended([this, request] { pending_.erase(request); });
+  const Route& route = routes_.at(to.membership);
+  do {
+    const auto addresses = nearest_first(map::listed_words(to.contact.addresses), route.address);
+    for (const std::string& address : addresses) {
+      SP_AWAIT_VALUE(std::optional<MemberAnswer> answer, try_address(*request, address));
+      if (answer) co_return std::move(*answer);
+      if (is_brief ? &address == &addresses.back() : is_silent(route))
+        co_return MemberAnswer{.text = route.trouble};
+    }
+    auto next_tick = ticks_.until([this, last = ticked_] { return ticked_ != last; });
+    co_await next_tick;
+  } while (!is_brief && !is_silent(route) && clock_.now() - request->begun <= silence_max &&
+           memberships_.contains(to.membership));
+  co_return MemberAnswer{.text = trouble_of(to)};
 }
 
-void Courier::try_next(Errands::iterator errand) {
-  errand->question.address = std::move(errand->untried.back());
-  errand->untried.pop_back();
-  errand->number =
-      links_->ask(errand->question, lifetime_.guard([this, errand](MemberAnswer answer) {
-        take_answer(errand, std::move(answer));
-      }));
-}
-
-void Courier::take_answer(Errands::iterator errand, MemberAnswer answer) {
-  errand->number = 0;
-  Route& route = routes_.at(errand->membership);
-  const MemberQuestion& question = errand->question;
+Task<std::optional<MemberAnswer>> Courier::try_address(PendingRequest& request,
+                                                       std::string address) {
+  MemberQuestion& question = request.question;
+  question.address = std::move(address);
+  const auto ask = [&](auto done) { request.number = links_->ask(question, done); };
+  SP_AWAIT_VALUE(MemberAnswer answer, Task<MemberAnswer>::from_callback(ask));
+  request.number = 0;
+  Route& route = routes_.at(request.membership);
   const Value error = error_in(answer);
   const std::string name = error["name"].text_or_empty();
   const bool is_turned_away =
       name == names::not_active || name == names::no_quorum || name == names::not_authorised;
   if (answer.outcome == MemberAnswer::Outcome::answered && !is_turned_away) {
     route = {clock_.now(), question.address};
-    if (std::ranges::count(errands_, errand->membership, &Errand::membership) == 1)
+    if (std::ranges::count(pending_, request.membership, &PendingRequest::membership) == 1)
       route.heard = route.heard + pause_;
-    return finish(errand, std::move(answer));
+    co_return answer;
   }
   // A service that only points to the active one knows least.
   if (name != names::not_active || route.trouble.empty())
@@ -139,15 +146,8 @@ void Courier::take_answer(Errands::iterator errand, MemberAnswer answer) {
                                 is_turned_away ? error["descr"].text_or_empty() : answer.text);
   if (answer.outcome == MemberAnswer::Outcome::lost && !question.is_brief &&
       question.request.method == "POST")
-    return finish(errand, {answer.outcome, 0, route.trouble});
-  if (!errand->untried.empty() && (question.is_brief || !is_silent(route))) return try_next(errand);
-  if (question.is_brief || is_silent(route)) finish(errand, {.text = route.trouble});
-}
-
-void Courier::finish(Errands::iterator errand, MemberAnswer answer) {
-  const Done done = std::move(errand->done);
-  errands_.erase(errand);
-  done(std::move(answer));
+    co_return MemberAnswer{answer.outcome, 0, route.trouble};
+  co_return std::nullopt;
 }
 
 void Courier::tick(const map::MemberList& list) {
@@ -156,33 +156,24 @@ void Courier::tick(const map::MemberList& list) {
   pause_ = news_interval(list) - news_every_least;
   for (auto& [membership, route] : routes_)
     if (route.heard < ticked_) route.heard = std::min(route.heard + stall, ticked_);
-  for (Errand& errand : errands_) errand.begun = std::min(errand.begun + stall, ticked_);
-  std::set<uint64_t> used;
+  memberships_.clear();
   for (const auto& [id, row] : list)
-    if (row.stays()) used.insert(row.membership);
-  std::vector<Errands::iterator> failed;
-  for (auto errand = errands_.begin(); errand != errands_.end(); ++errand) {
-    const Route& route = routes_.at(errand->membership);
-    const bool is_old = clock_.now() - errand->begun > silence_max;
-    if (errand->number != 0) {
-      // A service that hangs may have a successor. The same service on another network would not
-      // have been asked, unless this way had failed.
-      const bool is_passed_by = is_old && route.address != errand->question.address;
-      if (!errand->question.is_brief && (is_silent(route) || is_passed_by))
-        links_->stop(errand->number);
-    } else if (errand->question.is_brief || is_silent(route) || is_old ||
-               !used.contains(errand->membership)) {
-      failed.push_back(errand);
-    } else {
-      begin_round(errand);
-    }
+    if (row.stays()) memberships_.insert(row.membership);
+  for (PendingRequest& request : pending_) {
+    request.begun = std::min(request.begun + stall, ticked_);
+    if (request.number == 0 || request.question.is_brief) continue;
+    const Route& route = routes_.at(request.membership);
+    // A service that hangs may have a successor. The same service on another network would not
+    // have been asked, unless this way had failed.
+    const bool is_passed_by =
+        ticked_ - request.begun > silence_max && route.address != request.question.address;
+    if (is_silent(route) || is_passed_by) links_->stop(request.number);
   }
-  for (const auto errand : failed) {
-    const std::string& trouble = routes_.at(errand->membership).trouble;
-    finish(errand, {.text = trouble.empty() ? "it does not answer" : trouble});
-  }
-  for (const Errand& errand : errands_) used.insert(errand.membership);
-  std::erase_if(routes_, [&](const auto& route) { return !used.contains(route.first); });
+  ticks_.check();
+  std::erase_if(routes_, [this](const auto& route) {
+    return !memberships_.contains(route.first) &&
+           std::ranges::count(pending_, route.first, &PendingRequest::membership) == 0;
+  });
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -10,13 +10,14 @@
 #pragma once
 #include <list>
 #include <map>
+#include <set>
 
 #include "cluster/map/system.h"
 #include "mgmt/system/links.h"
-#include "platform/base/lifetime.h"
-#include "platform/io/clock.h"
+#include "platform/io/host.h"
+#include "platform/io/waits.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 // The time between two questions for news. It grows with the system, so that the number of
 // questions in a second does not.
@@ -26,16 +27,16 @@ io::Duration news_interval(const map::MemberList& list);
 class Courier {
  public:
   static constexpr auto silence_max = std::chrono::seconds(5);
-  using Done = std::function<void(MemberAnswer)>;
 
-  Courier(const io::Clock& clock, MemberLinks* links)
-      : clock_(clock), links_(links), ticked_(clock.now()) {}
+  Courier(io::Host& host, MemberLinks* links)
+      : clock_(host.clock), links_(links), ticked_(clock_.now()), ticks_(host.reactor) {}
 
   // See MemberQuestion. A brief request is periodic too, and tries each address once.
   enum class Kind { single, periodic, brief };
-  // `done` never runs inside send().
-  void send(const map::SystemMember& to, Request request, Kind kind, Done done);
-  void tick(const map::MemberList& list);  // several times a second, and when the list changes
+  // The task is done in a later turn. If it is cancelled, the request stays open, because its
+  // answer shows that the member is alive.
+  Task<MemberAnswer> send(const map::SystemMember& to, Request request, Kind kind);
+  void tick(const map::MemberList& list);        // several times a second
   void expect(const map::SystemMember& member);  // its silence begins now
   // It has four seconds left to answer. The caller asks it at once.
   void doubt(const map::SystemMember& member);
@@ -50,20 +51,16 @@ class Courier {
     io::Instant heard;  // plus `pause_`, until the next request
     std::string address{}, trouble{};
   };
-  struct Errand {
+  struct PendingRequest {
     uint64_t membership = 0;
     MemberQuestion question;
-    Done done;
     io::Instant begun;
-    std::vector<std::string> addresses{}, untried{};
     uint64_t number = 0;  // at the links; 0: it waits for the next tick
   };
-  using Errands = std::list<Errand>;
 
-  void begin_round(Errands::iterator errand);
-  void try_next(Errands::iterator errand);
-  void take_answer(Errands::iterator errand, MemberAnswer answer);
-  void finish(Errands::iterator errand, MemberAnswer answer);
+  Task<MemberAnswer> deliver(map::SystemMember to, MemberQuestion question);
+  // Nothing: the request has done nothing there, and may be sent again.
+  Task<std::optional<MemberAnswer>> try_address(PendingRequest& request, std::string address);
   io::Duration own_stall() const;  // since the last tick
   bool is_silent(const Route& route) const;
 
@@ -72,11 +69,13 @@ class Courier {
   io::Instant ticked_;
   io::Duration pause_{};              // what the size of the system adds to news_every_least
   std::map<uint64_t, Route> routes_;  // by membership
-  Errands errands_;
-  Lifetime lifetime_;
+  std::set<uint64_t> memberships_;    // of the members that stay
+  std::list<PendingRequest> pending_;
+  io::Conditions ticks_;
+  io::TaskGroup deliveries_;
 };
 
 // The name of the API's error in the answer, or an empty text.
 std::string error_name_of(const MemberAnswer& answer);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -10,19 +10,17 @@
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/departure_rules.h"
-#include "mgmt/calls/nodes.h"
-#include "mgmt/jobs/departure_needs.h"
-#include "mgmt/permits.h"
-#include "mgmt/reassign.h"
+#include "mgmt/planning/forms.h"
+#include "mgmt/planning/security_points.h"
+#include "mgmt/requests/reassign.h"
 #include "mgmt/system/arrival_space.h"
-#include "mgmt/system/forms.h"
+#include "mgmt/system/departure_needs.h"
 #include "mgmt/system/locator.h"
 #include "mgmt/system/machine.h"
 #include "mgmt/system/passing.h"
-#include "mgmt/system/peers.h"
 #include "platform/base/planted.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -99,27 +97,24 @@ map::ReassignBeside detaching_others(const map::Map& map, const DepartureWish& w
   return all;
 }
 
-// True if it has refused the request.
-bool refuse_attached(Context& context, const DepartureWish& wish) {
-  const map::Map& map = context.map();
+Status check_not_attached(const map::Map& map, const DepartureWish& wish) {
   const map::ReassignBeside others = detaching_others(map, wish);
-  if (others.volumes.empty() || wish.on_attached != "fail") return false;
-  context.fail(names::in_use,
-               fmt::format("'{}' is attached at client {}: detach it, or ask for 'export'",
-                           shown_name(map, map.volumes.at(wish.volume)),
-                           others.volumes.front().detach.front()));
-  return true;
+  if (others.volumes.empty() || wish.on_attached != "fail") return {};
+  return error_named(names::in_use,
+                     fmt::format("'{}' is attached at client {}: detach it, or ask for 'export'",
+                                 shown_name(map, map.volumes.at(wish.volume)),
+                                 others.volumes.front().detach.front()));
 }
 
-void detach_others(const ContextPtr& context, const DepartureWish& wish,
-                   const std::function<void()>& then) {
-  const map::ReassignBeside others = detaching_others(context->map(), wish);
-  others.volumes.empty() || wish.on_attached == "fail" ? then() : reassign(context, others, then);
+Task<Status> detach_others(Context& context, const DepartureWish& wish) {
+  const map::ReassignBeside others = detaching_others(context.map(), wish);
+  if (others.volumes.empty() || wish.on_attached == "fail") return Status();
+  return reassign(context, others);
 }
 
-void reply_departure(const ContextPtr& context, const PlannedDeparture& plan) {
+std::string departure_json(const map::Map& map, const PlannedDeparture& plan) {
   Json json;
-  json.begin_object().put_boolean("ok", true).put_number("generation", context->map().index);
+  json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
   json.key("volumes").begin_array();
   size_t snapshots = 0;
   for (const map::MovedRow& row : plan.manifest.rows) {
@@ -134,17 +129,7 @@ void reply_departure(const ContextPtr& context, const PlannedDeparture& plan) {
     for (const map::MovedRow& row : plan.manifest.rows) json.text(shown_name(row));
     json.end_array();
   }
-  context->reply(json.end_object().take());
-}
-
-void propose_departure(const ContextPtr& context, const DepartureWish& wish,
-                       const std::shared_ptr<const PlannedDeparture>& plan) {
-  detach_others(context, wish, [context, plan] {
-    context->command(map::BeginDeparture{plan->row}, [context, plan](uint64_t) {
-      context->core().departures[plan->row.id].bytes_left = plan->own_bytes;
-      reply_departure(context, *plan);
-    });
-  });
+  return json.end_object().take();
 }
 
 BytesByTemplate without_images(BytesToMove bytes) {
@@ -154,11 +139,12 @@ BytesByTemplate without_images(BytesToMove bytes) {
 
 // A move that another management service has begun counts as if nothing were copied yet.
 void count_inherited_moves(Core& core, const Usage& usage) {
-  const map::Map& map = core.member.map();
+  const map::Map& map = core.map();
   for (const auto& [id, row] : map.departures) {
-    if (!row.is_open() || !core.departures[id].bytes_left.empty()) continue;
+    BytesByTemplate& left = core.shared<MoveProgress>().departures[id].bytes_left;
+    if (!row.is_open() || !left.empty()) continue;
     const map::Manifest manifest = map::manifest_of(map, row, map::snapshots_along(map, row));
-    core.departures[id].bytes_left = without_images(bytes_to_move(map, row, manifest, usage));
+    left = without_images(bytes_to_move(map, row, manifest, usage));
   }
 }
 
@@ -171,24 +157,43 @@ bool is_overtaken(const map::Map& map, const map::Departure& planned) {
                                : std::ranges::any_of(planned.volumes, is_taken);
 }
 
-void check_departure(const ContextPtr& context, const DepartureWish& wish, const Usage& usage) {
-  auto planned = plan_departure(context->core(), wish, context->caller().tenant, usage);
-  if (!planned.ok()) return context->fail(planned.error());
-  if (refuse_attached(*context, wish)) return;
-  const auto place = wait_for_members(*context);
-  if (!place) return;
-  const auto plan = std::make_shared<const PlannedDeparture>(std::move(planned).value());
-  confirm_departure(context->core(), *plan, [context, wish, plan, place](const Status& status) {
-    if (!status.ok()) return fail_for_member(*context, status.error());
-    // The map has changed meanwhile. A move that will be refused must not fence a host first.
-    if (is_overtaken(context->map(), plan->row)) return begin_departure(context, wish);
-    if (refuse_attached(*context, wish)) return;
-    wish.is_dry_run ? reply_departure(context, *plan) : propose_departure(context, wish, plan);
-  });
+Reply begin_new_departure(Context& context, DepartureWish wish) {
+  Core& core = context.core();
+  SP_AWAIT_VALUE(const Usage usage, context.count_usage());
+  SP_CO_TRY(const PlannedDeparture plan,
+            plan_departure(core, wish, context.caller().tenant, usage));
+  SP_CO_CHECK(check_not_attached(core.map(), wish));
+  {
+    SP_CO_TRY(const io::AtExit place, wait_for_members(context));
+    SP_AWAIT_VALUE(const Status confirmed, confirm_departure(core, plan));
+    if (!confirmed.ok()) co_return member_error(confirmed.error());
+  }
+  // The map has changed meanwhile. A move that will be refused must not fence a host first.
+  if (is_overtaken(core.map(), plan.row)) SP_AWAIT_RETURN(begin_departure(context, wish));
+  SP_CO_CHECK(check_not_attached(core.map(), wish));
+  if (!wish.is_dry_run) {
+    SP_AWAIT_CHECK(detach_others(context, wish));
+    SP_AWAIT_CHECK(context.propose(map::BeginDeparture{plan.row}));
+    core.shared<MoveProgress>().departures[plan.row.id].bytes_left = plan.own_bytes;
+  }
+  co_return departure_json(core.map(), plan);
+}
+
+// `unwanted`: a move that would take the volume away, or 0.
+Reply detach_and_cancel(Context& context, DepartureWish wish, map::MoveId unwanted) {
+  SP_AWAIT_CHECK(detach_others(context, wish));
+  if (unwanted == 0) co_return context.ok();
+  SP_AWAIT(const auto cancel, context.try_propose(map::CancelDeparture{unwanted}));
+  // A driver would take objectDoesNotExist for a deleted volume.
+  if (cancel.refusal && cancel.refusal->code() == Code::not_found)
+    co_return context.explain(Error(Code::transient, "its move has just ended: try again"));
+  if (cancel.refusal) co_return context.explain(*cancel.refusal);
+  SP_AWAIT_CHECK(context.confirm(cancel.index));
+  co_return context.ok();
 }
 
 bool is_among_moving_remains(const map::Map& map, VolumeId snapshot) {
-  if (map.departures.empty()) return false;
+  if (map.departures.empty() || !map.volumes.contains(snapshot)) return false;
   const auto wished = departure_for(map, snapshot, true);
   // It is refused if another move names a part of its recovery point.
   const std::string label(tag_of(map.volumes.at(snapshot), care::tag::entity));
@@ -207,7 +212,7 @@ std::string_view departure_phase_text(const map::Departure& row) {
 
 Result<PlannedDeparture> plan_departure(Core& core, const DepartureWish& wish,
                                         const std::string& tenant, const Usage& usage) {
-  const map::Map& map = core.member.map();
+  const map::Map& map = core.map();
   PlannedDeparture plan;
   SP_TRY(plan.row, wished_departure(map, wish, tenant));
   plan.row.started_ms = core.time_ms();
@@ -232,85 +237,62 @@ Result<PlannedDeparture> plan_departure(Core& core, const DepartureWish& wish,
   return plan;
 }
 
-void confirm_departure(Core& core, const PlannedDeparture& plan,
-                       const std::function<void(const Status&)>& done) {
+Task<Status> confirm_departure(Core& core, PlannedDeparture plan) {
   const VolumeId volume = plan.row.volumes.empty() ? plan.row.snapshot : plan.row.volumes.front();
-  const std::string id = "~" + global_id(core.member.map(), volume);
-  // An outdated row that moves on would seem as new as the real one (system/outdated.h).
-  const auto judge = [&core, id, done](ClusterId other) {
-    if (other == 0 || SP_PLANTED_BUG(departure_of_outdated_volume)) return done({});
-    done(Error(Code::transient,
-               fmt::format("'{}' may be the owner of {}: try again when it has answered",
-                           member_name(core.member.map(), other), id)));
-  };
+  const std::string id = "~" + global_id(core.map(), volume);
   const bool has_generations =
       std::ranges::any_of(plan.manifest.rows, [&core](const map::MovedRow& row) {
-        return map::owner_named(core.member.map(), row.tenant).generation != 0;
+        return map::owner_named(core.map(), row.tenant).generation != 0;
       });
-  ask_peer(core, plan.row.to, "check", plan.question,
-           [kept = core.shared_from_this(), id, done, judge,
-            has_generations](const Result<Value>& answer) {
-             if (answer.ok() && has_generations && !(*answer)["guards"].boolean_or_false())
-               return done(Error(Code::refused,
-                                 "the destination cannot tell the tenant from an earlier one of "
-                                 "its name; upgrade that member"));
-             answer.ok() ? find_namesake(*kept, id, judge) : done(answer.error());
-           });
+  SP_AWAIT(const auto answer, ask_peer(core, plan.row.to, std::move(plan.question)));
+  if (has_generations && !answer.has_guards)
+    co_return Error(Code::refused,
+                    "the destination cannot tell the tenant from an earlier one of "
+                    "its name; upgrade that member");
+  // An outdated row that moves on would seem as new as the real one (system/outdated.cc).
+  SP_AWAIT_VALUE(const ClusterId other, find_namesake(core, id));
+  if (other == 0 || SP_PLANTED_BUG(departure_of_outdated_volume)) co_return {};
+  co_return Error(Code::transient,
+                  fmt::format("'{}' may be the owner of {}: try again when it has answered",
+                              member_name(core.map(), other), id));
 }
 
-void begin_departure(const ContextPtr& context, const DepartureWish& wish) {
-  const map::Map& map = context->map();
+Reply begin_departure(Context& context, DepartureWish wish) {
+  const map::Map& map = context.map();
   if (wish.with_remains && is_among_moving_remains(map, wish.volume))
-    return context->reply(R"({"ok":true,"isMoving":true})");
+    return R"({"ok":true,"isMoving":true})";
   const map::Departure* const running = map::departure_of(map, wish.volume);
   const bool stays = wish.to == map.cluster.id;
   const bool is_as_asked = stays || (running != nullptr && running->to == wish.to);
   // The caller still relies on the fence, as for the second volume of a machine that is moving.
-  if (is_as_asked && (!context->careful() || (stays && wish.may_stay))) {
-    if (!stays && refuse_attached(*context, wish)) return;
-    if (wish.is_dry_run) return context->reply_ok();
-    const map::MoveId cancelled = stays && running != nullptr ? running->id : 0;
-    return detach_others(context, wish, [context, cancelled] {
-      if (cancelled == 0) return context->reply_ok();
-      context->command_or(
-          map::CancelDeparture{cancelled},
-          [context](uint64_t index) {
-            context->confirm(index, [context] { context->reply_ok(); });
-          },
-          [context](const Error& error) {
-            // A driver would take objectDoesNotExist for a deleted volume.
-            if (error.code() != Code::not_found) return false;
-            context->fail_command(Error(Code::transient, "its move has just ended: try again"));
-            return true;
-          });
-    });
+  if (is_as_asked && (!context.careful() || (stays && wish.may_stay))) {
+    if (!stays) SP_CHECK(check_not_attached(map, wish));
+    if (wish.is_dry_run) return context.ok();
+    return detach_and_cancel(context, wish, stays && running != nullptr ? running->id : 0);
   }
   if (stays)
-    return context->fail(names::refused, fmt::format("'{}' is in '{}' already",
-                                                     shown_name(map, map.volumes.at(wish.volume)),
-                                                     member_name(map, wish.to)));
-  context->count_usage(
-      [context, wish](const Usage& usage) { check_departure(context, wish, usage); });
+    return Error(Code::refused, fmt::format("'{}' is in '{}' already",
+                                            shown_name(map, map.volumes.at(wish.volume)),
+                                            member_name(map, wish.to)));
+  return begin_new_departure(context, std::move(wish));
 }
 
-const map::SystemMember* named_member(Context& context, const std::string& name) {
+Result<const map::SystemMember*> named_member(Context& context, const std::string& name) {
   const map::MemberList& list = context.map().system_members;
   const map::SystemMember* member = find_member(list, name);
   if (member == nullptr) member = find_member(list, "~" + name);
   if (member != nullptr && member->stays() && member->state == map::MemberState::active)
     return member;
-  context.fail(names::invalid_param,
+  return Error(Code::invalid,
                fmt::format("the system has no active member '{}': see 'sp-system list'",
                            name.substr(0, 64)));
-  return nullptr;
 }
 
 void put_departures(Json& json, Context& context) {
   const map::Map& map = context.map();
   for (const auto& [id, row] : map.departures) {
     if (row.phase == map::DeparturePhase::cancelled) continue;
-    const auto known = context.core().departures.find(id);
-    const auto news = known != context.core().departures.end() ? known->second : Core::Departing();
+    const DepartureProgress& news = context.core().shared<MoveProgress>().departures[id];
     std::set<VolumeId> needed = snapshots_needed(context.core(), row);
     for (const VolumeId serial : row.volumes.empty() ? std::vector{row.snapshot} : row.volumes) {
       const map::Volume& volume = map.volumes.at(serial);
@@ -332,4 +314,4 @@ void put_departures(Json& json, Context& context) {
   }
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -2,9 +2,10 @@
 #pragma once
 #include <string>
 
-#include "mgmt/calls.h"
+#include "mgmt/requests/context.h"
+#include "mgmt/system/move_steps.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 struct DepartureWish {
   VolumeId volume = 0;  // or snapshot
@@ -26,24 +27,23 @@ struct PlannedDeparture {
   map::Manifest manifest;
   uint64_t bytes = 0;
   // By template at the destination, and without the images, which other moves may share.
-  std::map<std::string, uint64_t> own_bytes;
-  std::string question;  // of the step "check", by which the destination may refuse it
+  BytesByTemplate own_bytes;
+  CheckStep question;  // by which the destination may refuse it
 };
 // Refuses what this cluster cannot hand over. With a `tenant`, all volumes must be that tenant's.
 Result<PlannedDeparture> plan_departure(Core& core, const DepartureWish& wish,
                                         const std::string& tenant, const Usage& usage);
 
 // Asks the destination, and makes sure that no other member owns the volume.
-void confirm_departure(Core& core, const PlannedDeparture& plan,
-                       const std::function<void(const Status&)>& done);
+Task<Status> confirm_departure(Core& core, PlannedDeparture plan);
 
 // Answers the request when the move has begun. A move that cannot succeed changes nothing.
-void begin_departure(const ContextPtr& context, const DepartureWish& wish);
+Reply begin_departure(Context& context, DepartureWish wish);
 
-// By its name in the system, or by its id with or without '~'. Null: the request has failed.
-const map::SystemMember* named_member(Context& context, const std::string& name);
+// By its name in the system, or by its id with or without '~'.
+Result<const map::SystemMember*> named_member(Context& context, const std::string& name);
 
 // The rows of SpVolumesMoving, into an open array.
 void put_departures(Json& json, Context& context);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

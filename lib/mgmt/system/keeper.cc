@@ -3,11 +3,9 @@
 #include <algorithm>
 #include <set>
 
-#include "mgmt/calls.h"
-#include "mgmt/gate.h"
-#include "mgmt/system/forms.h"
+#include "mgmt/requests/gate.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -18,35 +16,57 @@ constexpr auto system_tick = std::chrono::milliseconds(250);
 
 }  // namespace
 
-SystemKeeper::SystemKeeper(std::shared_ptr<Core> core)
-    : core_(std::move(core)),
-      courier_(core_->host.clock, core_->options.access.links.get()),
-      timer_(core_->host.reactor),
-      soon_(core_->host.reactor) {
-  core_->system = this;
-  if (!core_->options.access.links) return;
+// Both the question and the answer.
+struct SystemKeeper::Message {
+  std::optional<HexNumber> late{}, checksum{};
+  Value list{}, summary{};
+  void fields(Schema& v) {
+    v("late", late);
+    v("checksum", checksum);
+    v("list", list, as::optional);
+    v("summary", summary, as::optional);
+  }
+};
+
+SystemKeeper::SystemKeeper(Core& core)
+    : core_(core),
+      courier_(core.host, core.options.access.links.get()),
+      wakeup_(core.host.reactor) {}
+
+Task<Status> SystemKeeper::run(Job& job) {
+  job_ = &job;
+  const io::AtExit following = core_.follow([this](const auto& changes) { follow(changes); });
   follow({});
-  timer_.arm(system_tick, [this] { tick(); });
+  Task<> summarizing, recording;
+  io::Instant tick_at = core_.now() + system_tick;
+  while (true) {
+    SP_AWAIT_DONE(wakeup_.wait(std::max(tick_at - core_.now(), io::Duration::zero())));
+    if (core_.now() >= tick_at) {
+      tick_at = core_.now() + system_tick;
+      courier_.tick(list());
+      report_if_recovered(job);
+    }
+    if (list().empty()) continue;
+    ask_due_members();
+    if (!core_.active()) continue;
+    if (!summarizing.is_pending() && !map::peers_of(list(), self()).empty())
+      summarizing = renew_summary();
+    if (!recording.is_pending())
+      recording = propose(map::with_contact(map::recorded(list(), self(), shown_), self(),
+                                            own_contact(core_.map())));
+  }
 }
 
 void SystemKeeper::follow(const std::vector<map::Change>& changes) {
-  if (!core_->options.access.links) return;
   if (!changes.empty() &&
       std::ranges::count(changes, map::Table::system_member, &map::Change::table) == 0)
     return;
   checksum_ = map::checksum_of(list());
-  if (const auto& gate = core_->options.access.gate) gate->set_members(list(), self());
-  soon_.arm(io::Duration::zero(), [this] { look(); });
+  if (const auto& gate = core_.options.access.gate) gate->set_members(list(), self());
+  wakeup_.signal();
 }
 
-void SystemKeeper::tick() {
-  timer_.arm(system_tick, [this] { tick(); });
-  courier_.tick(list());
-  look();
-}
-
-void SystemKeeper::look() {
-  if (list().empty()) return;
+void SystemKeeper::ask_due_members() {
   std::set<uint64_t> memberships;
   for (const auto& [id, row] : list())
     if (row.stays()) memberships.insert(row.membership);
@@ -54,44 +74,31 @@ void SystemKeeper::look() {
   std::erase_if(peers_, is_gone);
   std::erase_if(news_, is_gone);
 
-  const io::Instant now = core_->host.clock.now();
+  const io::Instant now = core_.now();
   const auto others = map::peers_of(list(), self());
   for (const map::SystemMember* const member : others)
     peers_.try_emplace(member->membership, Peer{now});
-  if (core_->active() && news_interval(list()) > news_every_least) watch(others);
+  if (core_.active() && news_interval(list()) > news_every_least) watch(others);
   for (const map::SystemMember* const member : others) {
-    const Peer& peer = peers_.at(member->membership);
-    if (!peer.is_asked && is_due(*member, peer)) ask(*member);
+    Peer& peer = peers_.at(member->membership);
+    if (!peer.exchange.is_pending() && is_due(*member, peer))
+      peer.exchange = exchange_news(*member);
   }
-  if (!core_->active()) return;
-  if (!others.empty() && now >= summary_at_) make_summary();
-  if (std::exchange(is_recording_, true)) return;
-  propose(map::with_contact(map::recorded(list(), self(), shown_), self(),
-                            own_contact(core_->member.map())),
-          [this] { is_recording_ = false; });
 }
 
 // A proposal that fails is made again, since its reason stays.
-void SystemKeeper::propose(const map::MemberList& next, std::function<void()> then) {
-  if (next == list() || !core_->active()) return then();
-  core_->member.command(map::change_between(list(), next),
-                        lifetime_.guard([then = std::make_shared<std::function<void()>>(std::move(
-                                             then))](const Result<uint64_t>&) { (*then)(); }));
+Task<> SystemKeeper::propose(const map::MemberList& next) {
+  if (next == list() || !core_.active() || job_ == nullptr) return Nothing();
+  return job_->propose_or_report(map::change_between(list(), next));
 }
 
-void SystemKeeper::make_summary() {
-  summary_at_ = io::Instant::never();
-  CallRunner::run(
-      core_,
-      {.method = "GET", .path = std::string(path_prefix) + "SpStatus", .is_local_root = true},
-      lifetime_.guard([this](const Response& response) {
-        const io::Instant now = core_->host.clock.now();
-        summary_at_ = now + summary_every;
-        const auto body = parse_json(response.body);
-        if (response.status == 200 && body.ok())
-          news_[list().at(self()).membership] = {summary_of((*body)["data"], core_->member.map()),
-                                                 now};
-      }));
+Task<> SystemKeeper::renew_summary() {
+  const Request status{
+      .method = "GET", .path = std::string(path_prefix) + "SpStatus", .is_local_root = true};
+  SP_AWAIT_VALUE(const Response response, core_.run_request(status, false));
+  if (const auto body = parse_json(response.body); response.status == 200 && body.ok())
+    news_[list().at(self()).membership] = {summary_of((*body)["data"], core_.map()), core_.now()};
+  SP_AWAIT_DONE(core_.delay(summary_every));
 }
 
 const SystemKeeper::News* SystemKeeper::news_of(const map::SystemMember& member) const {
@@ -107,23 +114,21 @@ Request SystemKeeper::request_for(const map::SystemMember& to, std::string metho
           .member = MemberClaim{self(), list().at(self()).membership, to.membership}};
 }
 
-void SystemKeeper::put_list(Json& json, ClusterId to) const {
-  json.put("checksum", hex_text(checksum_));
+void SystemKeeper::put_list(Message& news, ClusterId to) const {
+  news.checksum = HexNumber{checksum_};
   const auto theirs = shown_.find(to);
   if (theirs == shown_.end() || theirs->second != checksum_)
-    json.key("list").raw(list_json(list()));
+    news.list = parse_json(list_json(list()), limits::api_answer_bytes_max).value();
 }
 
-void SystemKeeper::take_list(ClusterId from, const Value& news, std::function<void()> then) {
-  const auto checksum = read_hex(news["checksum"]);
-  if (!checksum) return then();
-  // Most news changes nothing, and a look takes time for each member.
-  if (std::exchange(shown_[from], *checksum) != *checksum || *checksum != checksum_)
-    soon_.arm(io::Duration::zero(), [this] { look(); });
-  if (news["list"].is_null()) return then();
-  const auto theirs = read_list(news["list"]);
-  if (!theirs.ok()) return then();
-  propose(map::merged(list(), self(), *theirs), std::move(then));
+Task<> SystemKeeper::take_list(ClusterId from, const Message& news) {
+  if (!news.checksum) return Nothing();
+  const uint64_t checksum = news.checksum->value;
+  // Most news changes nothing, and a round takes time for each member.
+  if (std::exchange(shown_[from], checksum) != checksum || checksum != checksum_) wakeup_.signal();
+  const auto theirs = read_list(news.list);
+  if (!theirs.ok()) return Nothing();
+  return propose(map::merged(list(), self(), *theirs));
 }
 
 void SystemKeeper::watch(const std::vector<const map::SystemMember*>& others) {
@@ -150,80 +155,78 @@ void SystemKeeper::doubt(ClusterId late) {
   const auto peer = peers_.find(member->second.membership);
   if (peer == peers_.end()) return;
   courier_.doubt(member->second);
-  peer->second.ask_at = core_->host.clock.now();
-  soon_.arm(io::Duration::zero(), [this] { look(); });
+  peer->second.ask_at = core_.now();
+  wakeup_.signal();
 }
 
 bool SystemKeeper::is_due(const map::SystemMember& member, const Peer& peer) const {
-  const io::Instant now = core_->host.clock.now();
+  const io::Instant now = core_.now();
   if (now >= peer.ask_at || peer.told != checksum_ || peer.late != 0) return true;
   if (now - peer.asked < news_every_least) return false;
   // Only news tells a request that takes long from a member that hangs.
   if (courier_.silence_of(member) >= news_every_least) return true;
   const auto theirs = shown_.find(member.id);
-  return core_->active() && (theirs == shown_.end() || theirs->second != checksum_);
+  return core_.active() && (theirs == shown_.end() || theirs->second != checksum_);
 }
 
-void SystemKeeper::ask(const map::SystemMember& member) {
-  Peer& peer = peers_.at(member.membership);
-  const io::Instant now = core_->host.clock.now();
-  Json json;
-  json.begin_object();
-  if (peer.late != 0) json.put("late", hex_text(peer.late));
-  peer = {now + news_interval(list()), true, checksum_, now};
-  if (core_->active()) put_list(json, member.id);
+// It awaits no proposal. The member would not be asked meanwhile, and so would seem silent.
+Task<> SystemKeeper::exchange_news(map::SystemMember member) {
+  Peer& peer = peers_.at(member.membership);  // it owns this task
+  Message question;
+  if (peer.late != 0) question.late = HexNumber{peer.late};
+  if (core_.active()) put_list(question, member.id);
+  peer = {core_.now() + news_interval(list()), checksum_, core_.now()};
   const map::MemberLink link{member.id, member.membership, list().at(self()).membership};
-  courier_.send(member, request_for(member, "POST", news_call, json.end_object().take()),
-                Courier::Kind::brief,
-                [this, link](const MemberAnswer& answer) { take_answer(link, answer); });
-}
+  Request request = request_for(member, "POST", news_call, encode(std::move(question)));
+  SP_AWAIT_VALUE(const auto answer,
+                 courier_.send(member, std::move(request), Courier::Kind::brief));
 
-void SystemKeeper::take_answer(const map::MemberLink& link, const MemberAnswer& answer) {
-  const auto peer = peers_.find(link.from_membership);
-  if (peer == peers_.end()) return;
-  peer->second.is_asked = false;
-  if (map::standing_of(list(), self(), link) != map::Standing::member) return;
-  const map::SystemMember& member = list().at(link.from);
+  if (map::standing_of(list(), self(), link) != map::Standing::member) co_return;
   if (error_name_of(answer) == names::not_member) {
     const map::MemberList next = map::dismissed_by(list(), self(), link.from);
-    if (core_->active() && next != list())
-      core_->host.log.warning("this cluster is no member of its system any more",
-                              {{"says", member.name}});
-    return propose(next, [] {});
+    if (core_.active() && next != list())
+      core_.host.log.warning("this cluster is no member of its system any more",
+                             {{"says", member.name}});
+    core_.tasks.add(propose(next));
+    co_return;
   }
-  const io::Instant now = core_->host.clock.now();
-  Value news;
-  if (auto body = parse_json(answer.text); answer.status == 200 && body.ok())
-    news = body->take("data");
-  const bool has_summary = news["summary"].object() != nullptr;
-  if (has_summary) news_[member.membership] = {news.take("summary"), now};
-  const bool is_behind = core_->active() && read_hex(news["checksum"]) != checksum_;
+  Message news;
+  if (const auto body = parse_json(answer.text); answer.status == 200 && body.ok()) {
+    if (auto decoded = decode<Message>((*body)["data"]); decoded.ok()) news = std::move(*decoded);
+  }
+  const bool has_summary = news.summary.object() != nullptr;
+  if (has_summary) news_[member.membership] = {std::move(news.summary), core_.now()};
+  const bool is_behind = core_.active() && (!news.checksum || news.checksum->value != checksum_);
   if ((!has_summary || is_behind) && !courier_.is_unreachable(member))
-    peer->second.ask_at = now + system_tick;
-  take_list(link.from, news, [] {});
+    peer.ask_at = core_.now() + system_tick;
+  core_.tasks.add(take_list(link.from, news));
 }
 
-void SystemKeeper::answer_news(const ContextPtr& context) {
-  const MemberClaim& claim = *context->request().member;
+Reply SystemKeeper::answer_news(MemberClaim claim, Value json) {
+  const Result<Message> news = json.is_null() ? Message() : decode<Message>(json);
+  if (!news.ok()) co_return malformed_step();
   const map::SystemMember& sender = list().at(claim.cluster);
   if (const auto peer = peers_.find(sender.membership);
       peer != peers_.end() && courier_.is_unreachable(sender)) {
     if (sender.state == map::MemberState::joining) courier_.expect(sender);
-    peer->second.ask_at = core_->host.clock.now();
-    soon_.arm(io::Duration::zero(), [this] { look(); });
+    peer->second.ask_at = core_.now();
+    wakeup_.signal();
   }
-  if (const auto late = read_hex(context->json()["late"])) doubt(*late);
-  const map::MemberLink link{claim.cluster, claim.membership, claim.own_membership};
-  take_list(link.from, context->json(), [this, context, link] {
-    const Admission admission = judge_member(list(), self(), *context->request().member, true);
-    if (!admission.error.empty()) return context->fail(admission.error, admission.why);
-    Json json;
-    json.begin_object();
-    if (!context->json()["checksum"].is_null()) put_list(json, link.from);
-    if (const News* const own = news_of(list().at(self())))
-      json.key("summary").raw(to_json(own->summary));
-    context->reply(json.end_object().take());
-  });
+  if (news->late) doubt(news->late->value);
+  SP_AWAIT_DONE(take_list(claim.cluster, *news));
+  const Admission admission = judge_member(list(), self(), claim, true);
+  if (!admission.error.empty()) co_return error_named(admission.error, admission.why);
+  Message answer;
+  if (news->checksum) put_list(answer, claim.cluster);
+  if (const News* const own = news_of(list().at(self()))) answer.summary = own->summary;
+  co_return encode(std::move(answer));
 }
 
-}  // namespace sp::api
+JobSpec member_news_job() {
+  return {.name = "member-news",
+          .run = [](Job& job) { return job.core().shared<SystemKeeper>().run(job); },
+          .also_when_inactive = true,
+          .has_work = [](Core& core) { return core.options.access.links != nullptr; }};
+}
+
+}  // namespace sp::mgmt

@@ -8,19 +8,18 @@
 //
 // The active service applies map/system_rules.h to what it hears. It shows only lists that are in
 // the map, so what it has shown outlives it. Another service only asks for the summaries. The
-// keeper does nothing in an Api without MemberLinks. Thread rule: the reactor's. Core::system
-// points to it.
+// keeper does nothing in an Api without MemberLinks. Thread rule: the reactor's. The Core
+// shares it.
 #pragma once
-#include <memory>
-#include <set>
 #include <vector>
 
 #include "api/value.h"
 #include "cluster/map/system_rules.h"
-#include "mgmt/core.h"
+#include "mgmt/requests/context.h"
 #include "mgmt/system/courier.h"
+#include "mgmt/system/peers.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 inline constexpr std::string_view news_call = "SpSystemNews";
 
@@ -31,54 +30,49 @@ class SystemKeeper {
     io::Instant heard;
   };
 
-  explicit SystemKeeper(std::shared_ptr<Core> core);
-  void follow(const std::vector<map::Change>& changes);  // none: the map came whole
-  void answer_news(const ContextPtr& context);           // of an admitted member
+  explicit SystemKeeper(Core& core);
+  Task<Status> run(Job& job);
+  Reply answer_news(MemberClaim claim, Value json);  // of an admitted member
 
   // A request of this cluster for `to`, without a caller.
   Request request_for(const map::SystemMember& to, std::string method, std::string_view call,
                       std::string json) const;
   Courier& courier() { return courier_; }
-  // The requests that hold spare places (passing.h).
-  std::multiset<const Context*>& spare_holders() { return spare_holders_; }
   const map::ShownLists& shown() const { return shown_; }
   const News* news_of(const map::SystemMember& member) const;  // also of this cluster; or null
 
  private:
+  struct Message;
   struct Peer {
     io::Instant ask_at;
-    bool is_asked = false;
     uint64_t told = 0;  // the checksum that it was last sent
     io::Instant asked{};
     ClusterId late = 0;  // the member that the next question reports to it
+    Task<> exchange{};
   };
 
-  const map::MemberList& list() const { return core_->member.map().system_members; }
-  ClusterId self() const { return core_->member.map().cluster.id; }
-  void tick();
-  void look();
-  void make_summary();
+  const map::MemberList& list() const { return core_.map().system_members; }
+  ClusterId self() const { return core_.map().cluster.id; }
+  void follow(const std::vector<map::Change>& changes);
+  void ask_due_members();
+  Task<> renew_summary();
   void watch(const std::vector<const map::SystemMember*>& others);
   void doubt(ClusterId late);
   bool is_due(const map::SystemMember& member, const Peer& peer) const;
-  void ask(const map::SystemMember& member);
-  void take_answer(const map::MemberLink& link, const MemberAnswer& answer);
-  void take_list(ClusterId from, const Value& news, std::function<void()> then);
-  void put_list(Json& json, ClusterId to) const;
-  void propose(const map::MemberList& next, std::function<void()> then);
+  Task<> exchange_news(map::SystemMember member);
+  Task<> take_list(ClusterId from, const Message& news);
+  void put_list(Message& news, ClusterId to) const;
+  Task<> propose(const map::MemberList& next);
 
-  std::shared_ptr<Core> core_;
+  Core& core_;
+  Job* job_ = nullptr;  // null without MemberLinks
   Courier courier_;
-  io::Timer timer_, soon_;
+  io::Wakeup wakeup_;
   uint64_t checksum_ = 0;           // of list()
   std::map<uint64_t, Peer> peers_;  // by membership
   std::map<uint64_t, News> news_;   // by membership
   map::ShownLists shown_;
-  std::multiset<const Context*> spare_holders_;
-  io::Instant summary_at_;
   ClusterId reported_ = 0;  // the watched member, once the others are told that it is late
-  bool is_recording_ = false;
-  Lifetime lifetime_;
 };
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -6,9 +6,10 @@
 #include <string>
 
 #include "api/request.h"
+#include "mgmt/planning/api_names.h"
 #include "platform/base/ids.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 struct MemberQuestion {
   ClusterId cluster = 0;
@@ -26,6 +27,7 @@ struct MemberAnswer {
   Outcome outcome = Outcome::not_sent;
   int status = 0;
   std::string text{};  // the body of the answer, or why there is none
+  Reason reason = Reason::none;
 };
 
 class MemberLinks {
@@ -36,4 +38,4 @@ class MemberLinks {
   virtual void stop(uint64_t number) = 0;  // `done` runs soon
 };
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

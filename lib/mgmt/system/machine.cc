@@ -15,12 +15,11 @@
 #include "cluster/map/replica_rules.h"
 #include "cluster/map/row_walk.h"
 #include "cluster/map/tenant_rules.h"
-#include "mgmt/machines.h"
+#include "mgmt/planning/machines.h"
 #include "mgmt/system/arrival_space.h"
 #include "mgmt/system/move_guards.h"
-#include "mgmt/system/peers.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -180,19 +179,6 @@ Result<map::Departure> departure_for(const map::Map& map, VolumeId volume, bool 
                         .entity = care::entity_tag(machine.membership.entity)};
 }
 
-Result<std::string> plan_that_selects(const map::Map& map, const std::string& entity,
-                                      std::span<const care::Row> volumes) {
-  const auto bucket = map.buckets.find(sites::dr_bucket);
-  if (bucket == map.buckets.end()) return std::string();
-  constexpr std::string_view prefix = "plan.";
-  for (const auto& [key, text] : bucket->second.pairs) {
-    if (!key.starts_with(prefix)) continue;
-    SP_TRY(const sites::DrPlan plan, sites::parse_plan(key.substr(prefix.size()), text, key));
-    if (sites::group_of(plan, entity, volumes)) return plan.name;
-  }
-  return std::string();
-}
-
 // A failover would neither stop nor fence the volumes in another member.
 Status check_in_no_plan(const map::Map& map, const map::Departure& departure) {
   if (departure.volumes.empty()) return {};
@@ -232,16 +218,15 @@ Status check_not_offered(const map::Map& map, const map::Manifest& manifest) {
   return {};
 }
 
-std::string check_request(const map::Map& map, const map::Departure& departure,
-                          const map::Manifest& manifest, int64_t now_ms, const BytesToMove* bytes,
-                          bool counts_acting) {
-  Json json;
-  json.begin_object().put("move", packed(departure.id)).put("manifest", packed(manifest));
-  json.key("now").number(now_ms).put("care", care_text_of(map)).key("templates").begin_array();
-  for (const VolumeId id : departure.volumes) json.text(map.volumes.at(id).template_name);
-  put_guards(json.end_array(), map, departure, manifest, counts_acting);
-  if (bytes != nullptr) put_space_wanted(json, *bytes);
-  return json.end_object().take();
+CheckStep check_request(const map::Map& map, const map::Departure& departure,
+                        const map::Manifest& manifest, int64_t now_ms, const BytesToMove* bytes,
+                        bool counts_acting) {
+  CheckStep step{{departure.id}, {manifest}, now_ms, care_text_of(map)};
+  for (const VolumeId id : departure.volumes)
+    step.templates.push_back(map.volumes.at(id).template_name);
+  add_guards(step, map, departure, counts_acting);
+  if (bytes != nullptr) add_space_wanted(step, *bytes);
+  return step;
 }
 
 BytesToMove bytes_to_move(const map::Map& map, const map::Departure& departure,
@@ -269,16 +254,16 @@ BytesToMove bytes_to_move(const map::Map& map, const map::Departure& departure,
   return bytes;
 }
 
-Status check_same_care(const map::Map& map, const map::Manifest& manifest,
-                       const std::string& config, const Value& templates) {
-  SP_TRY(const care::Config theirs, care_config_of(config));
+Status check_same_care(const map::Map& map, const CheckStep& step) {
+  const map::Manifest& manifest = step.manifest.value;
+  SP_TRY(const care::Config theirs, care_config_of(step.care));
   SP_TRY(const care::Config ours, care_config_of(care_text_of(map)));
   const bool has_points = std::ranges::any_of(manifest.rows, [](const map::MovedRow& row) {
     return row.is_snapshot && row.tags.contains(care::tag::slot);
   });
-  for (size_t i = 0; i < templates.elements().size() && i < manifest.rows.size(); ++i) {
+  for (size_t i = 0; i < step.templates.size() && i < manifest.rows.size(); ++i) {
     const map::MovedRow& row = manifest.rows[i];
-    const std::string name = policy_name_for(theirs, row, templates.elements()[i].text_or_empty());
+    const std::string name = policy_name_for(theirs, row, step.templates[i]);
     const care::Policy* const wanted = theirs.find(name);
     const care::Policy* const here = ours.find(policy_name_for(ours, row, row.template_name));
     if (wanted == nullptr || wanted->every_s == 0) {
@@ -301,4 +286,4 @@ Status check_same_care(const map::Map& map, const map::Manifest& manifest,
   return check_sites_of_backups(map, manifest);
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

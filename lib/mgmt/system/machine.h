@@ -5,13 +5,15 @@
 #include <span>
 #include <string>
 
-#include "api/value.h"
+#include "api/fields.h"
 #include "backup/volumecare/point.h"
 #include "cluster/map/map.h"
-#include "mgmt/usage.h"
+#include "mgmt/planning/usage.h"
+#include "mgmt/system/move_steps.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
+using api::shown_name;
 std::string shown_name(const map::MovedRow& row);  // "~GLOBALID" if it has no name
 
 // A departure of this volume with the rest of its virtual machine, or of this snapshot. It has no
@@ -19,9 +21,6 @@ std::string shown_name(const map::MovedRow& row);  // "~GLOBALID" if it has no n
 Result<map::Departure> departure_for(const map::Map& map, VolumeId volume,
                                      bool with_remains = false);
 
-// The name of a plan of disaster recovery that has this machine; empty: none.
-Result<std::string> plan_that_selects(const map::Map& map, const std::string& entity,
-                                      std::span<const care::Row> volumes);
 // Code::refused if a plan of disaster recovery has these volumes.
 Status check_in_no_plan(const map::Map& map, const map::Departure& departure);
 
@@ -29,27 +28,23 @@ Status check_in_no_plan(const map::Map& map, const map::Departure& departure);
 // the move.
 Status check_not_offered(const map::Map& map, const map::Manifest& manifest);
 
-using BytesByTemplate = std::map<std::string, uint64_t>;
-using ImageBytes = std::vector<std::pair<map::MovedImage, uint64_t>>;
 // What the copies will hold.
 struct BytesToMove {
   BytesByTemplate all;  // by the templates at the destination
   ImageBytes images;    // the part of that which is not needed where the image is already
   // What the other moves to that member have yet to copy.
-  std::map<map::MoveId, BytesByTemplate> under_way{};
+  BytesByMove under_way{};
   bool is_new = false;  // the move has not begun, so it must fit beside all others
 };
 BytesToMove bytes_to_move(const map::Map& map, const map::Departure& departure,
                           const map::Manifest& manifest, const Usage& usage);
 
 // The step "check" for the destination. With `bytes`, that checks its free space too.
-std::string check_request(const map::Map& map, const map::Departure& departure,
-                          const map::Manifest& manifest, int64_t now_ms, const BytesToMove* bytes,
-                          bool counts_acting = false);
+CheckStep check_request(const map::Map& map, const map::Departure& departure,
+                        const map::Manifest& manifest, int64_t now_ms, const BytesToMove* bytes,
+                        bool counts_acting = false);
 
-// At the destination. `config` is that of VolumeCare at the source, and `templates` has the present
-// template of each row. Code::refused if a volume would get other recovery points here.
-Status check_same_care(const map::Map& map, const map::Manifest& manifest,
-                       const std::string& config, const Value& templates);
+// At the destination. Code::refused if a volume would get other recovery points here.
+Status check_same_care(const map::Map& map, const CheckStep& step);
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -10,17 +10,13 @@
 #include "cluster/map/protection.h"
 #include "cluster/map/replica_rules.h"
 #include "cluster/map/target_rules.h"
-#include "mgmt/machines.h"
+#include "mgmt/planning/machines.h"
 #include "mgmt/system/machine.h"
-#include "mgmt/system/peers.h"
 #include "platform/base/planted.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
-
-// Each with the name of the template at the destination.
-using Protections = std::vector<std::pair<std::string, map::Protection>>;
 
 Protections protections_to_keep(const map::Map& map, const map::Departure& departure,
                                 const map::Manifest& manifest, bool counts_acting) {
@@ -37,13 +33,12 @@ Protections protections_to_keep(const map::Map& map, const map::Departure& depar
   return all;
 }
 
-Status check_keeps_protection(const map::Map& map, const map::Manifest& manifest,
-                              const Value& step) {
-  Protections wanted = unpacked<Protections>(step["protection"]).value_or(Protections());
+Status check_keeps_protection(const map::Map& map, const CheckStep& step) {
+  Protections wanted = step.protection ? step.protection->value : Protections();
   // The source is still encrypting its disks, or is of version 0.2.0 and says only this.
-  if (step["encrypts"].boolean_or_false()) {
+  if (step.encrypts) {
     std::set<std::string> names;
-    for (const map::MovedRow& row : manifest.rows) names.insert(row.template_name);
+    for (const map::MovedRow& row : step.manifest.value.rows) names.insert(row.template_name);
     for (const std::string& name : names)
       wanted.emplace_back(name, map::Protection{.is_encrypted = true});
   }
@@ -67,12 +62,13 @@ Status check_keeps_protection(const map::Map& map, const map::Manifest& manifest
   return {};
 }
 
-Status check_keeps_owners(const map::Map& map, const map::Manifest& manifest, const Value& step) {
+Status check_keeps_owners(const map::Map& map, const CheckStep& step) {
   std::set<std::string> names;
-  for (const map::MovedRow& row : manifest.rows) names.insert(row.tenant);
+  for (const map::MovedRow& row : step.manifest.value.rows) names.insert(row.tenant);
+  // Version 0.2.0 sends none, and has only generation 0.
+  auto generations = step.generations.value_or(std::map<std::string, uint32_t>());
   for (const std::string& name : names)
-    SP_CHECK(map::check_has_owner(
-        map, {name, static_cast<uint32_t>(step["generations"][name].integer_or_zero())}));
+    SP_CHECK(map::check_has_owner(map, {name, generations[name]}));
   return {};
 }
 
@@ -89,8 +85,9 @@ bool run_on_one_host(const map::Map& map, const map::Manifest& manifest,
   });
 }
 
-Status check_keeps_machine(const map::Map& map, const map::Manifest& manifest, const Value& step) {
+Status check_keeps_machine(const map::Map& map, const CheckStep& step) {
   SP_TRY(const care::Config config, care_config_of(care_text_of(map)));
+  const map::Manifest& manifest = step.manifest.value;
   std::set<std::string> checked;
   for (const map::MovedRow& moved : manifest.rows) {
     if (moved.is_snapshot) continue;
@@ -111,9 +108,8 @@ Status check_keeps_machine(const map::Map& map, const map::Manifest& manifest, c
                 plan.empty() ? "raise the feature level"
                              : fmt::format("name the tenant or the cloud in plan '{}'", plan)));
     }
-    if (machine.others.empty() || !step["keepsMachine"].boolean_or_false() ||
-        care::is_unique_label(label) || run_on_one_host(map, manifest, machine.others) ||
-        SP_PLANTED_BUG(move_merges_machines))
+    if (machine.others.empty() || !step.keeps_machine || care::is_unique_label(label) ||
+        run_on_one_host(map, manifest, machine.others) || SP_PLANTED_BUG(move_merges_machines))
       continue;
     return Error(
         Code::refused,
@@ -126,30 +122,29 @@ Status check_keeps_machine(const map::Map& map, const map::Manifest& manifest, c
 
 }  // namespace
 
-void put_guards(Json& json, const map::Map& map, const map::Departure& departure,
-                const map::Manifest& manifest, bool counts_acting) {
-  json.put_boolean("encrypts", departure.keeps_protection && map.cluster.encrypts_disks);
+void add_guards(CheckStep& step, const map::Map& map, const map::Departure& departure,
+                bool counts_acting) {
+  const map::Manifest& manifest = step.manifest.value;
+  step.encrypts = departure.keeps_protection && map.cluster.encrypts_disks;
   if (departure.keeps_protection)
-    json.put("protection", packed(protections_to_keep(map, departure, manifest, counts_acting)));
-  json.put_boolean("keepsMachine", departure.keeps_machine).key("generations").begin_object();
-  std::set<std::string> names{""};
+    step.protection.emplace().value = protections_to_keep(map, departure, manifest, counts_acting);
+  step.keeps_machine = departure.keeps_machine;
+  auto& generations = step.generations.emplace();
   for (const map::MovedRow& row : manifest.rows)
-    if (names.insert(row.tenant).second)
-      json.put_number(row.tenant, map::owner_named(map, row.tenant).generation);
-  json.end_object();
+    if (!row.tenant.empty()) generations[row.tenant] = map::owner_named(map, row.tenant).generation;
 }
 
-Status check_guards(const map::Map& map, const map::Manifest& manifest, const Value& step) {
+Status check_guards(const map::Map& map, const CheckStep& step) {
   // The beacons would not admit its mover.
-  if (step["generations"].is_null() && map.cluster.feature_level >= map::level_of_owners)
+  if (!step.generations && map.cluster.feature_level >= map::level_of_owners)
     return Error(
         Code::refused,
         fmt::format(
             "it has feature level {}, which the source does not support; upgrade the source",
             map.cluster.feature_level));
-  SP_CHECK(check_keeps_owners(map, manifest, step));
-  SP_CHECK(check_keeps_protection(map, manifest, step));
-  return check_keeps_machine(map, manifest, step);
+  SP_CHECK(check_keeps_owners(map, step));
+  SP_CHECK(check_keeps_protection(map, step));
+  return check_keeps_machine(map, step);
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

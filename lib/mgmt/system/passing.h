@@ -7,9 +7,10 @@
 #pragma once
 #include <string_view>
 
-#include "mgmt/calls.h"
+#include "mgmt/requests/context.h"
+#include "mgmt/system/peers.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 // A cloud starts many virtual machines at once, and CloudStack repeats no call. A member that hangs
 // must still leave places for the others.
@@ -19,32 +20,45 @@ constexpr uint32_t passed_per_member_max = 24, passed_max = 32;
 // owes so many answers. So a member that hangs holds no spare place, or only a few.
 constexpr uint32_t spare_places_max = 8, loaded_from = 3;
 static_assert(loaded_from < spare_places_max / 2);  // the share of tenants
+struct PassedRequests {                             // beside Core::passed
+  uint32_t of_tenants = 0;
+  std::map<ClusterId, uint32_t> by_member;
+  std::multiset<const Context*> spare_holders;
+};
 bool has_spare_place(Context& context);
-bool is_loaded(const Core& core, ClusterId member);
-Error loaded_error(const map::Map& map, ClusterId member);  // Code::no_space
+bool is_loaded(Core& core, ClusterId member);
+Error loaded_error(const map::Map& map, ClusterId member);  // Reason::too_many_requests
 
 // `call`: the path without its prefixes.
-void pass_to_member(const ContextPtr& context, const map::SystemMember& member,
-                    std::string_view call);
-void pass_to_all(const ContextPtr& context, std::string_view call);
+Reply pass_to_member(Context& context, ClusterId member, std::string call);
+Reply pass_to_all(Context& context, std::string call);
 
 // The call runs at `owner` with the prefix AtOwner/ (routing.h). `owner` may be this cluster.
-// `done` gets the answer, and ends the request. ask_owner() needs a place of wait_for_members();
-// pass_to_owner() takes its own, and fails the request if there is none.
-void ask_owner(const ContextPtr& context, ClusterId owner, std::string_view call, std::string json,
-               const std::function<void(Response)>& done);
-void pass_to_owner(const ContextPtr& context, ClusterId owner, std::string_view call,
-                   std::string json, const std::function<void(Response)>& done);
-// The request counts as waiting for other members while the result lives. Null: it has failed.
-std::shared_ptr<void> wait_for_members(Context& context);
-// Puts a step of peers.h to each other active member. The request fails if too many wait already.
-using PeerAnswers = std::map<ClusterId, Result<Value>>;
-void ask_all_peers(const ContextPtr& context, std::string_view step, const std::string& json,
-                   const std::function<void(const PeerAnswers&)>& done);
-void fail_for_member(Context& context, const Error& error);  // an error of peers.h
-std::string error_name_in(const Response& response);         // empty for a success
+// ask_owner() needs a place of wait_for_members(). pass_to_owner() takes its own, or fails.
+Task<Response> ask_owner(Context& context, ClusterId owner, std::string call, std::string json);
+Task<Result<Response>> pass_to_owner(Context& context, ClusterId owner, std::string call,
+                                     std::string json);
+// The request counts as waiting for other members while the result lives.
+Result<io::AtExit> wait_for_members(Context& context);
+Error member_error(Error error);  // an error of peers.h, as the caller of a request gets it
+std::string error_name_in(const Response& response);  // empty for a success
 
-// Why a call for this member fails, and what to do about it.
-std::string unreachable_text(const map::SystemMember& member, const std::string& trouble);
+// Asks all other active members at once. It fails only if too many requests wait already.
+template <class Answer>
+using PeerAnswers = std::map<ClusterId, Result<Answer>>;
+template <class Question, class Answer = typename Question::Answer>
+Task<Result<PeerAnswers<Answer>>> ask_all_peers(Context& context, Question question) {
+  const std::vector<ClusterId> peers = active_peers(context.map());
+  PeerAnswers<Answer> answers;
+  if (peers.empty()) co_return answers;
+  SP_CO_TRY(const auto place, wait_for_members(context));
+  std::map<ClusterId, Task<Result<Answer>>> asked;
+  for (const ClusterId id : peers) asked[id] = ask_peer(context.core(), id, question);
+  for (auto& [id, answer] : asked) {
+    co_await answer;
+    answers.emplace(id, answer.take());
+  }
+  co_return answers;
+}
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -7,11 +7,10 @@
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
-#include "mgmt/system/forms.h"
-#include "mgmt/system/peers.h"
+#include "mgmt/system/locator.h"
 #include "platform/base/planted.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -31,20 +30,62 @@ std::string key_list_text(const map::Map& map, ClusterId owner) {
   return text;
 }
 
-std::string change_request(const map::ChangeDirectory& change) {
-  return fmt::format(R"({{"change":"{}"}})", to_hex(map::encode(map::Command(change))));
+// Reads the asker's share of the directory at a registrar, after an optional change.
+struct ShareStep {
+  static constexpr std::string_view step = "share";
+  struct Answer {
+    Packed<map::DirectoryShare> share{};
+    std::optional<std::string> keys{};
+    std::optional<Packed<Publisher::SharedKeys>> shared{};
+    void fields(Schema& v) {
+      v("share", share);
+      v("keys", keys);
+      v("shared", shared);
+    }
+  };
+  std::optional<PackedCommand> change{};
+  bool with_keys = false;
+  std::optional<HexNumber> shared_from{};
+  void fields(Schema& v) {
+    v("change", change);
+    v("list", with_keys, as::optional);
+    v("sharedFrom", shared_from);
+  }
+};
+
+Step::Reply answer_share(Core& core, ClusterId from, ShareStep question) {
+  if (question.change) {
+    const auto* const change = question.change->value.get_if<map::ChangeDirectory>();
+    if (change == nullptr || change->owner != from) co_return malformed_step();
+    SP_AWAIT_CHECK(core.propose(*change));
+  }
+  const map::Map& map = core.map();
+  ShareStep::Answer answer;
+  if (map.directory_shares.contains(from)) answer.share.value = map.directory_shares.at(from);
+  if (question.with_keys) answer.keys = key_list_text(map, from);
+  if (const auto& first = question.shared_from)
+    answer.shared.emplace().value = core.shared<Publisher>().shared_with(from, first->value);
+  co_return encode(std::move(answer));
 }
 
-void reply_share(const PeerStep& step) {
-  const auto found = step.map().directory_shares.find(step.from);
-  const auto share =
-      found != step.map().directory_shares.end() ? found->second : map::DirectoryShare();
-  Json json;
-  json.begin_object().put("share", packed(share));
-  if (step.json["list"].boolean_or_false()) json.put("keys", key_list_text(step.map(), step.from));
-  if (const auto first = read_hex(step.json["sharedFrom"]))
-    json.put("shared", packed(step.core->publisher->shared_with(step.from, *first)));
-  step.done(json.end_object().take());
+using NamesAndIds = std::vector<std::pair<std::string, std::string>>;
+
+// Claims and moves list a key twice for a moment. So the other member has to confirm it.
+Task<Status> record_shadows(Core& core, ClusterId other, NamesAndIds own) {
+  HasStep question;
+  for (const auto& [name, id] : own) question.names.push_back(name);
+  SP_AWAIT(const auto answer, ask_has(core, other, std::move(question)));
+  map::ChangeShadows change;
+  for (size_t i = 0; i < own.size(); ++i) {
+    const auto& [name, id] = own[i];
+    // If the own row has given the name up meanwhile, the other may be its successor.
+    const map::Volume* const row = core.names.find(core.map(), name);
+    if (row == nullptr || global_id(core.map(), row->id) != id) continue;
+    if (answer.answers[i].state == "here" && answer.answers[i].id != id)
+      change.added.push_back({name, other});
+  }
+  if (!change.added.empty() && core.active()) SP_AWAIT_CHECK(core.propose(change));
+  co_return {};
 }
 
 bool ends_transit(const map::Map& map, const map::Change& change) {
@@ -58,25 +99,30 @@ bool ends_transit(const map::Map& map, const map::Change& change) {
 
 }  // namespace
 
-void answer_share(const PeerStep& step) {
-  if (step.json["change"].is_null()) return reply_share(step);
-  const auto bytes = unpacked_bytes(step.json["change"]);
-  const auto command = bytes ? map::decode(*bytes) : std::nullopt;
-  const auto* const change = command ? command->get_if<map::ChangeDirectory>() : nullptr;
-  if (change == nullptr || change->owner != step.from) return step.done(malformed_step());
-  step.propose(*change, [step](uint64_t) { reply_share(step); });
-}
-
-Publisher::Publisher(std::shared_ptr<Core> core)
-    : core_(std::move(core)), timer_(core_->host.reactor), soon_(core_->host.reactor) {
-  core_->publisher = this;
-  if (!core_->options.access.links) return;
+Task<Status> Publisher::run(Job& job) {
+  const io::AtExit following = core_.follow([this](const auto& changes) { follow(changes); });
+  // From then on, another service may write to the registrars.
+  const io::AtExit stopped([this] {
+    exchanges_.clear();
+    for (auto& [id, registrar] : registrars_) registrar = {};
+  });
   follow({});
-  timer_.arm(publisher_tick, [this] { tick(); });
+  while (true) {
+    SP_AWAIT_DONE(wakeup_.wait(publisher_tick));
+    for (auto& [id, registrar] : registrars_) {
+      Task<>& exchange = exchanges_[id];
+      if (!core_.active() || exchange.is_pending()) continue;
+      if (registrar.revision && (!registrar.dirty.empty() || !registrar.is_written))
+        exchange = finish_exchange(job, registrar, send_batch(id));
+      else if (core_.now() >= registrar.ask_at)
+        exchange = finish_exchange(job, registrar, compare_share(job, id));
+    }
+    listings_.check();
+    report_if_recovered(job);
+  }
 }
 
 void Publisher::follow(const std::vector<map::Change>& changes) {
-  if (!core_->options.access.links) return;
   if (changes.empty()) {
     transit_index_ = map().index;
     return start_over();
@@ -97,7 +143,7 @@ void Publisher::follow(const std::vector<map::Change>& changes) {
 }
 
 void Publisher::start_over() {
-  ++round_;
+  exchanges_.clear();
   epoch_ = map::directory_epoch(map());
   if (auto members = map::directory_members(map()); members != members_)
     former_members_ = std::exchange(members_, std::move(members));
@@ -107,7 +153,7 @@ void Publisher::start_over() {
   registrars_.clear();
   shared_.clear();
   if (members_.empty()) return;
-  for (const ClusterId member : members_) registrars_[member].ask_at = core_->host.clock.now();
+  for (const ClusterId member : members_) registrars_[member].ask_at = core_.now();
   for (const auto& [id, row] : map().volumes) note_row(id);
   if (!SP_PLANTED_BUG(claim_of_earlier_epoch_counts))
     for (const std::string& name : claims_) want(map::directory_key(name), 1);
@@ -150,22 +196,30 @@ void Publisher::want(map::DirectoryKey key, int count) {
     registrar.checksum += after != 0 ? map::checksum_of_key(key) : 0 - map::checksum_of_key(key);
     if (registrar.revision) registrar.dirty.insert(key);
   }
-  if (!soon_.armed()) soon_.arm(io::Duration::zero(), [this] { look(); });
+  wakeup_.signal();
 }
 
-std::shared_ptr<void> Publisher::claim(const std::string& name) {
-  claims_.insert(name);
+io::AtExit Publisher::claim(const std::string& name) {
   want(map::directory_key(name), 1);
-  return {nullptr, lifetime_.guard([this, name](void* /*nothing*/) {
-            claims_.erase(claims_.find(name));
-            want(map::directory_key(name), -1);
-          })};
+  return io::AtExit([this, claimed = claims_.insert(name)] {
+    want(map::directory_key(*claimed), -1);
+    claims_.erase(claimed);
+  });
 }
 
-void Publisher::when_listed(std::vector<map::DirectoryKey> keys, std::function<void(bool)> done,
-                            io::Duration patience) {
-  waits_.push_back({std::move(keys), std::move(done), core_->host.clock.now() + patience});
-  if (!soon_.armed()) soon_.arm(io::Duration::zero(), [this] { look(); });
+Task<bool> Publisher::when_listed(std::vector<map::DirectoryKey> keys, io::Duration patience) {
+  ++waiting_;
+  const io::AtExit leave([this] { --waiting_; });
+  wakeup_.signal();
+  // By then follow() has seen the change that gives the keys.
+  SP_AWAIT_DONE(io::next_turn(core_.host.reactor));
+  const auto is_decided = [&] {
+    std::erase_if(keys, [this](map::DirectoryKey key) { return is_listed(key); });
+    return keys.empty() ||
+           !std::ranges::all_of(keys, [this](map::DirectoryKey key) { return can_be_listed(key); });
+  };
+  SP_AWAIT_VALUE(const bool is_in_time, listings_.until(is_decided, patience));
+  co_return is_in_time&& keys.empty();
 }
 
 Publisher::SharedKeys Publisher::shared_with(ClusterId owner, map::DirectoryKey first) const {
@@ -181,101 +235,69 @@ Publisher::SharedKeys Publisher::shared_with(ClusterId owner, map::DirectoryKey 
   return keys;
 }
 
-void Publisher::tick() {
-  timer_.arm(publisher_tick, [this] { tick(); });
-  look();
-}
-
-void Publisher::look() {
-  // Another service may have written meanwhile.
-  if (std::exchange(was_active_, core_->in_place()) != core_->in_place()) start_over();
-  const io::Instant now = core_->host.clock.now();
-  for (auto& [id, registrar] : registrars_) {
-    if (!core_->active() || registrar.is_asked) continue;
-    if (registrar.revision && (!registrar.dirty.empty() || !registrar.is_written))
-      send_batch(id, registrar);
-    else if (now >= registrar.ask_at)
-      ask(id, fmt::format(R"({{"sharedFrom":"{}"}})", hex_text(registrar.shared_from)),
-          &Publisher::take_share, true);
+bool Publisher::is_listed(map::DirectoryKey key) const {
+  const std::vector<ClusterId> ids = map::registrars_of(members_, key);
+  size_t listing = 0;
+  for (const ClusterId id : ids) {
+    const Registrar& registrar = registrars_.at(id);
+    listing +=
+        registrar.is_written && !registrar.dirty.contains(key) && !registrar.sent.contains(key);
   }
-  end_waits();
+  return ids.empty() || listing >= map::write_quorum(ids.size()) ||
+         (SP_PLANTED_BUG(claim_trusts_one_registrar) && listing > 0) ||
+         SP_PLANTED_BUG(claim_reads_before_listing);
 }
 
-void Publisher::end_waits() {
-  const io::Instant now = core_->host.clock.now();
-  std::vector<std::pair<std::function<void(bool)>, bool>> ended;
-  for (auto wait = waits_.begin(); wait != waits_.end();) {
-    bool is_possible = now < wait->until;
-    std::erase_if(wait->keys, [&](map::DirectoryKey key) {
-      const std::vector<ClusterId> ids = map::registrars_of(members_, key);
-      size_t listing = 0, answering = 0;
-      for (const ClusterId id : ids) {
-        const Registrar& registrar = registrars_.at(id);
-        listing +=
-            registrar.is_written && !registrar.dirty.contains(key) && !registrar.sent.contains(key);
-        answering += !is_silent(*core_, id);
-      }
-      if (ids.empty() || listing >= map::write_quorum(ids.size()) ||
-          (SP_PLANTED_BUG(claim_trusts_one_registrar) && listing > 0) ||
-          SP_PLANTED_BUG(claim_reads_before_listing))
-        return true;
-      is_possible = is_possible && answering >= map::write_quorum(ids.size());
-      return false;
-    });
-    if (!wait->keys.empty() && is_possible) {
-      ++wait;
-      continue;
-    }
-    ended.emplace_back(std::move(wait->done), wait->keys.empty());
-    wait = waits_.erase(wait);
-  }
-  for (const auto& [done, is_listed] : ended) done(is_listed);
+bool Publisher::can_be_listed(map::DirectoryKey key) const {
+  const std::vector<ClusterId> ids = map::registrars_of(members_, key);
+  size_t answering = 0;
+  for (const ClusterId id : ids) answering += !is_silent(core_, id);
+  return answering >= map::write_quorum(ids.size());
 }
 
-void Publisher::ask(ClusterId id, std::string json,
-                    void (Publisher::*then)(ClusterId, const Value&), bool is_periodic) {
-  registrars_.at(id).is_asked = true;
-  ask_peer(*core_, id, "share", std::move(json),
-           lifetime_.guard([this, id, then, round = round_](const Result<Value>& answer) {
-             if (round != round_) return;
-             Registrar& registrar = registrars_.at(id);
-             registrar.is_asked = false;
-             if (answer.ok())
-               (this->*then)(id, *answer);
-             else
-               registrar = {.checksum = registrar.checksum,
-                            .ask_at = core_->host.clock.now() + share_again_after};
-             look();
-           }),
-           is_periodic);
+// After an error, the registrar may differ in all keys.
+Task<> Publisher::finish_exchange(Job& job, Registrar& registrar, Task<Status> exchange) {
+  co_await exchange;
+  wakeup_.signal();
+  if (exchange.value().ok()) co_return;
+  job.report(exchange.value());
+  registrar = {.checksum = registrar.checksum, .ask_at = core_.now() + share_again_after};
 }
 
-void Publisher::take_share(ClusterId id, const Value& answer) {
+// Finds the keys in which the registrar differs. It asks for the list of keys only if it must.
+Task<Status> Publisher::compare_share(Job& job, ClusterId id) {
   Registrar& registrar = registrars_.at(id);
-  const auto share = unpacked<map::DirectoryShare>(answer["share"]).value_or(map::DirectoryShare());
-  const auto every = share_every_per_member * static_cast<int64_t>(members_.size());
-  registrar.ask_at = core_->host.clock.now() + std::max<io::Duration>(share_every_least, every);
-  if (const auto shared = unpacked<SharedKeys>(answer["shared"])) {
-    registrar.shared_from = shared->empty() ? 0 : shared->back().first + 1;
-    check_shared(*shared);
-  }
-  if (registrar.revision == share.revision && share.epoch == epoch_) return;
+  ShareStep question{.shared_from = HexNumber{registrar.shared_from}};
+  while (true) {
+    SP_AWAIT(const auto answer,
+             ask_peer(core_, id, question, !question.with_keys || waiting_ == 0));
+    const map::DirectoryShare& share = answer.share.value;
+    const auto every = share_every_per_member * static_cast<int64_t>(members_.size());
+    registrar.ask_at = core_.now() + std::max<io::Duration>(share_every_least, every);
+    if (const auto& shared = answer.shared) {
+      registrar.shared_from = shared->value.empty() ? 0 : shared->value.back().first + 1;
+      check_shared(job, shared->value);
+    }
+    if (registrar.revision == share.revision && share.epoch == epoch_) co_return {};
 
-  registrar = {.checksum = registrar.checksum, .ask_at = registrar.ask_at};
-  if (share.index > map().index) return reset_if_restored(id, share);
-  const std::string* const listed = answer["keys"].text();
-  if (share.checksum != registrar.checksum && listed == nullptr) {
-    if (apply_shift(id, share)) return;
-    // Only the answer to the periodic question has "shared". So no answer starts a loop.
-    if (!answer["shared"].is_null())
-      ask(id, R"({"list":true})", &Publisher::take_share, waits_.empty());
-    return;
+    registrar = {.checksum = registrar.checksum, .ask_at = registrar.ask_at};
+    if (share.index > map().index) SP_AWAIT_RETURN(reset_if_restored(id, share));
+    const bool differs = share.checksum != registrar.checksum;
+    if (differs && answer.keys) mark_differences(id, *answer.keys);
+    if (!differs || answer.keys || apply_shift(id, share)) {
+      registrar.revision = share.revision;
+      co_return {};
+    }
+    if (question.with_keys) co_return malformed_step();
+    question = {.with_keys = true};
   }
-  registrar.revision = share.revision;
-  if (share.checksum == registrar.checksum) return;
+}
+
+void Publisher::mark_differences(ClusterId id, const std::string& listed) {
+  Registrar& registrar = registrars_.at(id);
   constexpr size_t digits = 16;
-  for (size_t at = 0; at < listed->size(); at += digits)
-    registrar.dirty.insert(read_hex(Value(listed->substr(at, digits))).value_or(0));
+  for (size_t at = 0; at < listed.size(); at += digits)
+    registrar.dirty.insert(read_hex(Value(listed.substr(at, digits))).value_or(0));
   for (const auto& [key, count] : wanted_) {
     if (std::ranges::count(map::registrars_of(members_, key), id) != 0 &&
         registrar.dirty.erase(key) == 0)
@@ -289,7 +311,6 @@ bool Publisher::apply_shift(ClusterId id, const map::DirectoryShare& share) {
   const Shift shift = std::exchange(shifts_[id], {});
   Registrar& registrar = registrars_.at(id);
   if (share.checksum + shift.checksum != registrar.checksum) return false;
-  registrar.revision = share.revision;
   registrar.dirty.insert(shift.keys.begin(), shift.keys.end());
   return true;
 }
@@ -311,24 +332,17 @@ void Publisher::find_shifts() {
 
 // An agreed command brings this map past every index that any service of this cluster has sent. A
 // share that is still ahead then is from before a restore of the state.
-void Publisher::reset_if_restored(ClusterId id, const map::DirectoryShare& share) {
-  registrars_.at(id).is_asked = true;
-  const auto agreed = [this, id, revision = share.revision, index = share.index,
-                       round = round_](const Result<uint64_t>& result) {
-    if (round != round_) return;
-    registrars_.at(id).is_asked = false;
-    if (!result.ok() || !core_->active() || index <= map().index) return;
-    ask(id, change_request({map().cluster.id, revision, map::index_after_restore}),
-        &Publisher::share_reset);
-  };
-  core_->member.command(map::ChangeShadows{}, lifetime_.guard(agreed));
+Task<Status> Publisher::reset_if_restored(ClusterId id, map::DirectoryShare share) {
+  SP_AWAIT_CHECK(core_.propose(map::ChangeShadows()));
+  if (!core_.active() || share.index <= map().index) co_return {};
+  const map::ChangeDirectory reset{map().cluster.id, share.revision, map::index_after_restore};
+  SP_AWAIT_CHECK(ask_peer(core_, id, ShareStep{PackedCommand{reset}}));
+  registrars_.at(id).ask_at = core_.now();
+  co_return {};
 }
 
-void Publisher::share_reset(ClusterId id, const Value& /*share*/) {
-  registrars_.at(id).ask_at = core_->host.clock.now();
-}
-
-void Publisher::send_batch(ClusterId id, Registrar& registrar) {
+Task<Status> Publisher::send_batch(ClusterId id) {
+  Registrar& registrar = registrars_.at(id);
   map::ChangeDirectory change{map().cluster.id, registrar.revision.value_or(0), map().index};
   while (!registrar.dirty.empty() && registrar.sent.size() < keys_per_batch_max) {
     const map::DirectoryKey key = registrar.dirty.extract(registrar.dirty.begin()).value();
@@ -340,21 +354,17 @@ void Publisher::send_batch(ClusterId id, Registrar& registrar) {
   registrar.is_filled = registrar.is_filled || registrar.dirty.empty();
   if (registrar.is_filled) change.epoch = epoch_;
   // After a change of members, each member sends a batch to each other, and no caller waits.
-  ask(id, change_request(change), &Publisher::batch_sent, waits_.empty());
-}
-
-void Publisher::batch_sent(ClusterId id, const Value& /*share*/) {
-  Registrar& registrar = registrars_.at(id);
+  SP_AWAIT_CHECK(ask_peer(core_, id, ShareStep{PackedCommand{change}}, waiting_ == 0));
   registrar.revision = registrar.revision.value_or(0) + 1;
   registrar.is_written = true;
   registrar.sent.clear();
+  co_return {};
 }
 
-// Claims and moves list a key twice for a moment. So the other member has to confirm it.
-void Publisher::check_shared(const SharedKeys& keys) {
+void Publisher::check_shared(Job& job, const SharedKeys& keys) {
   if (keys.empty()) return;
   const std::multimap<map::DirectoryKey, ClusterId> others(keys.begin(), keys.end());
-  std::map<ClusterId, std::vector<std::pair<std::string, std::string>>> asked;  // name and id
+  std::map<ClusterId, NamesAndIds> asked;
   for (const auto& [id, row_keys] : row_keys_) {
     const auto [first, last] = others.equal_range(row_keys[0]);
     for (auto other = first; other != last; ++other) {
@@ -363,28 +373,16 @@ void Publisher::check_shared(const SharedKeys& keys) {
         asked[other->second].emplace_back(row.name, global_id(map(), id));
     }
   }
-  for (auto& [other, rows] : asked) {
-    Json json;
-    json.begin_object().key("names").begin_array();
-    for (const auto& [name, id] : rows) json.text(name);
-    const auto answered = [this, member = other,
-                           own = std::move(rows)](const Result<Value>& answer) {
-      if (!answer.ok() || (*answer)["answers"].elements().size() != own.size()) return;
-      map::ChangeShadows change;
-      for (size_t i = 0; i < own.size(); ++i) {
-        const Value& theirs = (*answer)["answers"].elements()[i];
-        // If the own row has given the name up meanwhile, the other may be its successor.
-        const map::Volume* const row = core_->names.find(map(), own[i].first);
-        if (row == nullptr || global_id(map(), row->id) != own[i].second) continue;
-        if (theirs["state"].text_or_empty() == "here" &&
-            theirs["id"].text_or_empty() != own[i].second)
-          change.added.push_back({own[i].first, member});
-      }
-      if (!change.added.empty() && core_->active())
-        core_->member.command(change, [](const Result<uint64_t>&) {});
-    };
-    ask_peer(*core_, other, "has", json.end_array().end_object().take(), lifetime_.guard(answered));
-  }
+  for (auto& [other, rows] : asked)
+    core_.tasks.add(report_error(job, record_shadows(core_, other, std::move(rows))));
 }
 
-}  // namespace sp::api
+StepRows publisher_steps() { return {answer_share}; }
+
+JobSpec directory_job() {
+  return {.name = "directory",
+          .run = [](Job& job) { return job.core().shared<Publisher>().run(job); },
+          .has_work = is_in_system};
+}
+
+}  // namespace sp::mgmt

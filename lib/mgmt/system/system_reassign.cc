@@ -5,15 +5,13 @@
 
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
-#include "mgmt/calls/attachments.h"
-#include "mgmt/calls/nodes.h"
-#include "mgmt/reassign.h"
-#include "mgmt/scope.h"
-#include "mgmt/system/peers.h"
+#include "mgmt/planning/scope.h"
+#include "mgmt/planning/security_points.h"
+#include "mgmt/requests/reassign.h"
 #include "mgmt/system/routing.h"
 #include "platform/base/client_id.h"
 
-namespace sp::api {
+namespace sp::mgmt {
 
 namespace {
 
@@ -103,28 +101,25 @@ Status translate_item(Context& context, ClusterId asker, Value& item, map::Reass
   return {};
 }
 
-void translate_items(const ContextPtr& context, const Call& call, ClusterId asker,
-                     const std::function<void()>& then) {
-  Value::Array items = reassign_items(context->json()).elements();
-  if (items.empty()) return then();
-  // Apart from the request, whose own clients must not be fenced with these.
-  map::ReassignBeside ended;
-  for (Value& item : items) {
-    if (item.object() == nullptr) continue;
-    if (const Status status = translate_item(*context, asker, item, ended); !status.ok())
-      return context->fail(status.error());
+Task<Status> add_missing_guests(Context& context, ClusterId asker) {
+  const map::Map& map = context.map();
+  map::AddGuests missing;
+  for (const Value& item : reassign_items(context.json()).elements()) {
+    for (const ClientId client : attaching_in(item)) {
+      if (asker != map.cluster.id && map::number_of(map, {asker, client}) == 0)
+        missing.clients.push_back({asker, client});
+    }
   }
-  auto json = parse_json(with_reassign_items(context->json(), items));
-  if (!json.ok()) return context->fail(json.error());
-  context->set_json(std::move(json).value());
-  if (ended.volumes.empty()) return then();
-  // A request that will be refused must not take a volume from its host first.
-  if (!refuse_reassign_call(*context, call)) reassign(context, ended, then);
+  if (missing.clients.empty()) co_return {};
+  SP_CO_CHECK(check_keys_of_nodes(map));
+  // Not through the Context: a guest without attachments is no change that the caller has made.
+  SP_AWAIT_VALUE(const Result<uint64_t> index, context.core().propose(missing));
+  if (index.ok()) co_return {};
+  const bool is_unknown = index.error().code() == Code::timed_out;
+  co_return is_unknown ? Error(Code::transient, index.error().message()) : index.error();
 }
 
 }  // namespace
-
-bool is_reassign(const Call& call) { return call.path.starts_with("VolumesReassign"); }
 
 const Value& reassign_items(const Value& json) {
   return json.array() != nullptr ? json : json["reassign"];
@@ -137,7 +132,7 @@ std::string with_reassign_items(const Value& json, const Value::Array& items) {
   return to_json(changed);
 }
 
-bool check_own_clients(Context& context) {
+Status check_own_clients(Context& context) {
   const map::Map& map = context.map();
   for (const Value& item : reassign_items(context.json()).elements()) {
     std::vector<ClientId> clients = attaching_in(item);
@@ -145,43 +140,33 @@ bool check_own_clients(Context& context) {
       const std::string why = why_no_guest(map, client);
       if (why.empty()) continue;
       const bool is_unknown = map::number_of(map, {map.cluster.id, client}) == 0;
-      // Drivers compare the whole text.
-      context.fail(names::invalid_param,
-                   is_unknown && !context.careful() ? "No such client registered" : why);
-      return false;
+      if (is_unknown && !context.careful()) return no_such_client();
+      return Error(Code::invalid, why).because(is_unknown ? Reason::unknown_client : Reason::none);
     }
     for (const ClientId client : clients_in(item, "detach")) clients.push_back(client);
     for (const ClientId client : clients) {
       if (may_attach_at(map, context.caller(), client)) continue;
-      context.fail(names::forbidden,
-                   fmt::format("token '{}' may not use client {}", context.caller().name, client));
-      return false;
+      return error_named(names::forbidden, fmt::format("token '{}' may not use client {}",
+                                                       context.caller().name, client));
     }
   }
-  return true;
+  return {};
 }
 
-void translate_clients(const ContextPtr& context, const Call& call, ClusterId asker,
-                       std::function<void()> then) {
-  const map::Map& map = context->map();
-  map::AddGuests missing;
-  for (const Value& item : reassign_items(context->json()).elements()) {
-    for (const ClientId client : attaching_in(item)) {
-      if (asker != map.cluster.id && map::number_of(map, {asker, client}) == 0)
-        missing.clients.push_back({asker, client});
-    }
-  }
-  if (missing.clients.empty()) return translate_items(context, call, asker, then);
-  if (const Status keys = check_keys_of_nodes(map); !keys.ok()) return context->fail(keys.error());
-  // Not through the Context: a guest without attachments is no change that the caller has made.
-  context->member().command(missing, [context, &call, asker,
-                                      kept = std::make_shared<std::function<void()>>(
-                                          std::move(then))](const Result<uint64_t>& index) {
-    if (context->core().closed) return;
-    if (index.ok()) return translate_items(context, call, asker, *kept);
-    const bool is_unknown = index.error().code() == Code::timed_out;
-    context->fail(is_unknown ? Error(Code::transient, index.error().message()) : index.error());
-  });
+Task<Status> translate_clients(Context& context, const Call* call, ClusterId asker) {
+  Value::Array items = reassign_items(context.json()).elements();
+  if (items.empty()) co_return {};
+  SP_AWAIT_CHECK(add_missing_guests(context, asker));
+  // Apart from the request, whose own clients must not be fenced with these.
+  map::ReassignBeside ended;
+  for (Value& item : items)
+    if (item.object() != nullptr) SP_CO_CHECK(translate_item(context, asker, item, ended));
+  SP_CO_TRY(Value json, parse_json(with_reassign_items(context.json(), items)));
+  context.set_json(std::move(json));
+  if (ended.volumes.empty()) co_return {};
+  // A request that will be refused must not take a volume from its host first.
+  SP_CO_CHECK(check_reassign_call(context, *call));
+  SP_AWAIT_RETURN(reassign(context, ended));
 }
 
-}  // namespace sp::api
+}  // namespace sp::mgmt

@@ -26,6 +26,7 @@ export const firstCommands = {
   'UPGRADE': 'sp-node list',
   'CERTIFICATE': 'sp-cert list',
   'NO-IO-URING': 'sysctl kernel.io_uring_disabled',
+  'JOB-FAILING': 'sp-node jobs',
   'DISK-DOWN': 'sp-disk list',
   'DISK-RETIRED': 'sp-disk list',
   'DISK-TESTED': 'sp-disk list',

@@ -15,6 +15,11 @@ Error&& Error::with(std::string_view context) && {
   return std::move(*this);
 }
 
+Error&& Error::because(Reason reason) && {
+  body_->reason = reason;
+  return std::move(*this);
+}
+
 std::string_view code_name(Code code) {
   switch (code) {
     case Code::failed: return "failed";

@@ -37,6 +37,8 @@ enum class Code : unsigned char {
 
 std::string_view code_name(Code code);
 
+enum class Reason : unsigned char;  // finer than a Code; reason.h lists them
+
 class [[nodiscard]] Error {
  public:
   // What allocates or frees is out of line: thousands of places handle an Error, and few run often.
@@ -54,14 +56,17 @@ class [[nodiscard]] Error {
 
   Code code() const { return body_->code; }
   const std::string& message() const { return body_->message; }
+  Reason reason() const { return body_->reason; }
 
   // Puts "context: " before the message.
   Error&& with(std::string_view context) &&;
+  Error&& because(Reason reason) &&;
 
  private:
   struct Body {
     Code code;
     std::string message;
+    Reason reason{};
   };
   static void destroy(Body* body) noexcept;
   Body* body_;  // owned; nullptr after a move

@@ -29,6 +29,14 @@ Task<> wait_at_most(Reactor& reactor, AnyTask& task, Timeout timeout) {
   }));
 }
 
+Task<> best_effort(AnyTask task) { co_await task; }
+
+Task<Status> with_context(std::string context, Task<Status> task) {
+  co_await task;
+  if (task.value().ok()) co_return {};
+  co_return task.take().error().with(context);
+}
+
 Duration Backoff::next() { return last_ = std::min(std::max(last_ * 2, first_), longest_); }
 
 Task<bool> Conditions::until(std::function<bool()> holds, Timeout timeout) {

@@ -18,6 +18,8 @@ Task<> next_turn(Reactor& reactor);
 Task<> first_of(AnyTask& one, AnyTask& other);
 // Waits until `task` is done, or the time is over. The task keeps running then.
 Task<> wait_at_most(Reactor& reactor, AnyTask& task, Timeout timeout);
+Task<> best_effort(AnyTask task);  // waits, and ignores the outcome
+Task<Status> with_context(std::string context, Task<Status> task);  // as Error::with
 
 // Pauses between attempts, which double up to a limit.
 class Backoff {

@@ -2,13 +2,17 @@
 
 #include <algorithm>
 #include <charconv>
-#include <functional>
 #include <utility>
 
-#include "api/fields.h"
+#include "api/calls/attachments.h"
+#include "api/calls/buckets.h"
+#include "api/calls/templates.h"
+#include "api/calls/volumes.h"
 #include "api/volume_names.h"
 #include "platform/base/checksum.h"
 #include "platform/base/limits.h"
+#include "sim/actor/actions.h"
+#include "sim/check/success.h"
 
 namespace sp::sim {
 
@@ -42,41 +46,32 @@ uint64_t number_in(std::string_view text) {
   return number;
 }
 
-}  // namespace
-
-class Administrators::Impl : public std::enable_shared_from_this<Impl> {
+class Administrators final : public Actor {
  public:
-  Impl(Cluster& cluster, uint32_t count, io::Duration pause_mean)
+  Administrators(Cluster& cluster, uint32_t count, io::Duration pause_mean)
       : cluster_(cluster),
         pause_mean_(pause_mean),
         random_(mix64(cluster.world.seed() ^ 0xad31u)),
-        lanes_(count) {
+        processes_(count) {
     pair_ = success_.add("the pair of the bucket");
     template_size_ = success_.add("the size of the template");
     template_limit_ = success_.add("the limit of the template");
-    for (size_t i = 0; i < count; ++i) lanes_[i].process = i % cluster.management.count();
+    for (size_t i = 0; i < count; ++i) processes_[i] = i % cluster.management.count();
   }
 
-  void start() {
-    cluster_.management.call(Management::post(std::string("KV/Create/") + bucket_name), tries_max,
+  void start() override {
+    cluster_.management.call(call_of(api::BucketCreate{bucket_name}), tries_max,
                              [](const Answer&) {});
-    for (size_t lane = 0; lane < lanes_.size(); ++lane) next(lane);
+    if (!processes_.empty()) task_ = run();
   }
-
-  void clear() {
-    clearing_ = true;
-    if (lanes_.empty()) cleared_ = true;
+  void clear() override { clearing_ = true; }
+  bool cleared() const override { return !task_.is_pending(); }
+  std::string waits_for() const override { return waits_for_; }
+  std::string check() override {
+    return success_.failure().empty() ? "" : "success: " + success_.failure();
   }
-
-  const Success& success() const { return success_; }
-  bool cleared() const { return cleared_; }
-  std::string waits_for() const { return waits_for_; }
 
  private:
-  struct Lane {
-    size_t process = 0;  // which it asks first
-    bool busy = false;
-  };
   struct Volume {
     uint32_t number = 0;
     Success::Register there = 0, size = 0, mark = 0, name = 0;
@@ -85,78 +80,68 @@ class Administrators::Impl : public std::enable_shared_from_this<Impl> {
     bool over = false;   // its deletion was asked for
     bool lent = false;   // perhaps
   };
-  using Done = std::function<void(const Answer& answer, uint64_t sent)>;
+  struct TimedAnswer : Answer {
+    uint64_t sent = 0;  // the last try, by Success::now()
+  };
 
-  // A call and what follows
-
-  void later(io::Duration pause, std::function<void()> work) {
-    const auto box = std::make_shared<std::function<void()>>(std::move(work));
-    cluster_.world.at(pause, [weak = weak_from_this(), box] {
-      if (weak.lock()) (*box)();
-    });
+  // Each administrator is a *lane*, which makes one call at a time.
+  Task<> run() {
+    std::vector<Task<>> lanes;
+    for (size_t lane = 0; lane < processes_.size(); ++lane) lanes.push_back(run_lane(lane));
+    for (Task<>& lane : lanes) co_await lane;
+    cluster_.end_guests();
+    SP_AWAIT_DONE(delete_all());
+    for (uint64_t draw = 0; draw < 3; ++draw) SP_AWAIT_DONE(look(0, draw));
   }
 
-  void next(size_t lane) {
-    lanes_[lane].busy = false;
-    const auto pause = io::Duration(
-        static_cast<int64_t>(random_.below(2 * static_cast<uint64_t>(pause_mean_.count()))));
-    later(pause, [this, lane] {
-      if (clearing_) return clear_step();
-      lanes_[lane].busy = true;
-      act(lane);
-    });
+  Task<> run_lane(size_t lane) {
+    while (!clearing_) {
+      SP_AWAIT_DONE(world_delay(cluster_, io::Duration(random_.below(2 * pause_mean_.count()))));
+      if (!clearing_) SP_AWAIT_DONE(act(lane));
+    }
   }
 
-  void send(size_t lane, const Call& call, uint32_t tries, Done done) {
-    const uint64_t sent = success_.now();
-    const io::Duration patience = milliseconds(1000 + random_.below(6000));
-    cluster_.management.ask(
-        lanes_[lane].process, call, patience,
-        [self = shared_from_this(), this, lane, call, tries, sent, done](const Answer& answer) {
-          cluster_.note("administrator " + std::to_string(lane) + ": " + call.path + " " +
-                        call.json + ": " + (answer.ok() ? "done" : answer.error));
-          if (answer.ok()) success_.generation(answer.generation, sent);
-          if (tries <= 1 || !may_succeed_later(answer)) return done(answer, sent);
-          lanes_[lane].process = (lanes_[lane].process + 1) % cluster_.management.count();
-          // What one leader had no room for another one may have taken before.
-          const bool unknown = answer.kind == Answer::Kind::unknown;
-          const Done then = !unknown ? done : [done](Answer last, uint64_t last_sent) {
-            if (last.kind == Answer::Kind::refused) last.kind = Answer::Kind::unknown;
-            done(last, last_sent);
-          };
-          later(milliseconds(20 + random_.below(300)),
-                [this, lane, call, tries, then] { send(lane, call, tries - 1, then); });
-        });
+  Task<TimedAnswer> send(size_t lane, Call call) {
+    bool was_unknown = false;
+    for (uint32_t tries = 1;; ++tries) {
+      const uint64_t sent = success_.now();
+      const io::Duration patience = milliseconds(1000 + random_.below(6000));
+      SP_AWAIT_VALUE(Answer answer, Task<Answer>::from_callback([&](Resolver<Answer> done) {
+                       cluster_.management.ask(processes_[lane], call, patience, done);
+                     }));
+      cluster_.note("administrator " + std::to_string(lane) + ": " + call.path + " " + call.json +
+                    ": " + (answer.ok() ? "done" : answer.error));
+      if (answer.ok()) success_.generation(answer.generation, sent);
+      // What one leader had no room for another one may have taken before.
+      if (was_unknown && !answer.ok()) answer.kind = Answer::Kind::unknown;
+      if (tries == tries_max || !may_succeed_later(answer))
+        co_return TimedAnswer{std::move(answer), sent};
+      was_unknown = answer.kind == Answer::Kind::unknown;
+      processes_[lane] = (processes_[lane] + 1) % cluster_.management.count();
+      SP_AWAIT_DONE(world_delay(cluster_, milliseconds(20 + random_.below(300))));
+    }
   }
 
-  // `then` may look at the answer before the lane goes on.
-  void change(size_t lane, Success::Register reg, uint64_t value, const Call& call,
-              std::function<void(const Answer&)> then = {}) {
-    send(lane, call, tries_max, [this, lane, reg, value, then](const Answer& answer, uint64_t) {
-      success_.ended(reg, value, outcome_of(answer));
-      if (then) then(answer);
-      next(lane);
-    });
-  }
-
-  void write(size_t lane, Success::Register reg, uint64_t value, const Call& call,
-             std::function<void(const Answer&)> then = {}) {
+  Task<Answer> write(size_t lane, Success::Register reg, uint64_t value, Call call) {
     success_.started(reg, value);
-    change(lane, reg, value, call, std::move(then));
+    SP_AWAIT_VALUE(Answer answer, send(lane, std::move(call)));
+    success_.ended(reg, value, outcome_of(answer));
+    co_return answer;
   }
 
   // What they do
 
-  void act(size_t lane) {
+  Task<> act(size_t lane) {
     const uint64_t draw = random_.below(100);
     if (draw < 14) return create(lane);
-    if (draw < 48) return change_volume(lane, draw);
-    if (draw < 54) return lend(lane);
-    if (draw < 58) return take_back(lane);
+    if (draw < 42) return change_volume(lane, draw);
+    if (draw < 48) return remove(lane);
+    if (draw < 54) return lend();
+    if (draw < 58) return take_any_back(lane);
     if (draw < 65) return set_pair(lane, std::nullopt);
     if (draw < 74) return set_pair_on_condition(lane);
     if (draw < 79) return change_template(lane);
-    look(lane, draw, [this, lane] { next(lane); });
+    return look(lane, draw);
   }
 
   Volume* any_volume() {
@@ -167,38 +152,27 @@ class Administrators::Impl : public std::enable_shared_from_this<Impl> {
     return known.empty() ? nullptr : known[random_.below(known.size())];
   }
 
-  void create(size_t lane) {
+  Task<> create(size_t lane) {
     const auto count = std::count_if(volumes_.begin(), volumes_.end(),
                                      [](const Volume& volume) { return !volume.over; });
-    if (static_cast<size_t>(count) >= volumes_max) return next(lane);
+    if (static_cast<size_t>(count) >= volumes_max) co_return;
     Volume& volume = volumes_.emplace_back();
     volume.number = static_cast<uint32_t>(volumes_.size());
-    const std::string text = "volume c" + std::to_string(volume.number);
-    volume.there = success_.add("whether " + text + " is there");
-    create_again(lane, volume.number - 1, true);
-  }
-
-  void create_again(size_t lane, size_t place, bool first) {
-    const std::string number = std::to_string(place + 1);
-    const uint64_t value = ++value_last_;
-    api::Json json;
-    json.begin_object().put("name", "c" + number).put("template", template_name);
-    json.put_number("size", size_first).key("tags").begin_object();
-    json.put("made", std::to_string(value)).put("n", number).end_object().end_object();
-    const Call call = Management::post("VolumeCreate", json.take());
-    success_.started(volumes_[place].there, value);
-    send(lane, call, tries_max, [this, lane, place, value, first](const Answer& answer, uint64_t) {
-      Volume& volume = volumes_[place];
-      success_.ended(volume.there, value, outcome_of(answer));
+    api::VolumeCreate request{.name = "c" + std::to_string(volume.number), .size = size_first};
+    request.placement.template_name = template_name;
+    request.tags["n"] = std::to_string(volume.number);
+    volume.there = success_.add("whether volume " + request.name + " is there");
+    for (bool first = true, again = true; again; first = false) {
+      const uint64_t value = ++value_last_;
+      request.tags["made"] = std::to_string(value);
+      SP_AWAIT_VALUE(const Answer answer, write(lane, volume.there, value, call_of(request)));
       volume.clean = first && answer.ok();
-      if (answer.ok()) know(volume, "~" + answer.data["globalId"].text_or_empty());
+      if (answer.ok()) know(volume, "~" + data_of<api::VolumeCreate>(answer).global_id);
       if (answer.kind == Answer::Kind::refused && first) volume.over = true;
       // Once it was seen, others may have deleted it: then it would be another one.
-      const bool again = volume.id.empty() && answer.kind == Answer::Kind::unknown && first &&
-                         random_.below(2) == 0;
-      if (again) return create_again(lane, place, false);
-      next(lane);
-    });
+      again = volume.id.empty() && answer.kind == Answer::Kind::unknown && first &&
+              random_.below(2) == 0;
+    }
   }
 
   // An id that is new has registers of its own.
@@ -210,33 +184,24 @@ class Administrators::Impl : public std::enable_shared_from_this<Impl> {
     volume.name = success_.add("the name of volume " + id);
   }
 
-  void change_volume(size_t lane, uint64_t draw) {
-    Volume* const volume = any_volume();
-    if (volume == nullptr) return next(lane);
-    if (draw >= 42) return remove(lane, *volume);
+  Task<> change_volume(size_t lane, uint64_t draw) {
+    const Volume* const volume = any_volume();
+    if (volume == nullptr) co_return;
     const uint64_t value = ++value_last_;
-    const std::string path = "VolumeUpdate/" + volume->id;
-    api::Json json;
-    json.begin_object();
-    if (draw < 26) {
-      const uint64_t size = size_first + value * limits::block_bytes;
-      json.put_number("size", size).end_object();
-      return write(lane, volume->size, value, Management::post(path, json.take()),
-                   [this, id = volume->id, size](const Answer& answer) {
-                     if (answer.ok()) check_size_in_force(id, size);
-                   });
-    }
-    if (draw < 36 || !volume->clean) {
-      json.key("tags").begin_object().put("mark", std::to_string(value)).end_object().end_object();
-      return write(lane, volume->mark, value, Management::post(path, json.take()));
-    }
-    json.put("rename", "c" + std::to_string(volume->number) + "x" + std::to_string(value));
-    json.end_object();
-    write(lane, volume->name, value, Management::post(path, json.take()));
+    api::VolumeUpdate update{volume->id};
+    if (draw < 26)
+      update.size = size_first + value * limits::block_bytes;
+    else if (draw < 36 || !volume->clean)
+      update.tags["mark"] = std::to_string(value);
+    else
+      update.rename = "c" + std::to_string(volume->number) + "x" + std::to_string(value);
+    const auto reg = update.size ? volume->size : update.rename ? volume->name : volume->mark;
+    SP_AWAIT_VALUE(const Answer answer, write(lane, reg, value, call_of(update)));
+    if (answer.ok() && update.size) check_size_in_force(update.volume, *update.size);
   }
 
   // A guest takes it by force: from another one, too, while that one writes.
-  void lend(size_t lane) {
+  Task<> lend() {
     Volume* const volume = any_volume();
     const size_t guest = random_.below(cluster_.setup.guests);
     const map::Map* const map = cluster_.newest_map();
@@ -246,130 +211,124 @@ class Administrators::Impl : public std::enable_shared_from_this<Impl> {
       volume->lent = true;
       cluster_.lend(guest, row->id);
     }
-    next(lane);
+    return Nothing();
   }
 
-  void take_back(size_t lane) {
-    std::vector<size_t> lent;
-    for (const Volume& volume : volumes_) {
-      if (volume.lent && !volume.over) lent.push_back(volume.number - 1);
-    }
-    if (lent.empty()) return next(lane);
-    take_back(lane, lent[random_.below(lent.size())], [this, lane] { next(lane); });
+  Task<> take_any_back(size_t lane) {
+    std::vector<std::string> lent;
+    for (const Volume& volume : volumes_)
+      if (volume.lent && !volume.over) lent.push_back(volume.id);
+    if (lent.empty()) return Nothing();
+    return take_back(lane, lent[random_.below(lent.size())]);
   }
 
   // From whoever has it, by force, while it is written to.
-  void take_back(size_t lane, size_t place, std::function<void()> then) {
-    const std::string id = volumes_[place].id;
+  Task<> take_back(size_t lane, std::string id) {
     const uint64_t asked = cluster_.history.next();
-    send(lane,
-         Management::post("VolumesReassign",
-                          R"([{"volume":")" + id + R"(","detach":"all","force":true}])"),
-         tries_max, [this, id, asked, then](const Answer& answer, uint64_t) {
-           const map::Map* const map = cluster_.newest_map();
-           const map::Volume* const row = map == nullptr ? nullptr : volume_by(*map, id);
-           if (answer.ok() && row != nullptr) cluster_.detached(row->id, asked);
-           then();
-         });
+    api::VolumesReassign request;
+    request.reassign.push_back({.volume = id, .detach_all = true, .force = true});
+    SP_AWAIT_VALUE(const Answer answer, send(lane, call_of(request)));
+    const map::Map* const map = cluster_.newest_map();
+    const map::Volume* const row = map == nullptr ? nullptr : volume_by(*map, id);
+    if (answer.ok() && row != nullptr) cluster_.detached(row->id, asked);
   }
 
-  void remove(size_t lane, Volume& volume) {
-    volume.over = true;
-    if (!volume.lent) return remove_now(lane, volume);
-    take_back(lane, volume.number - 1, [this, lane, &volume] { remove_now(lane, volume); });
+  Task<> remove(size_t lane) {
+    Volume* const volume = any_volume();
+    if (volume == nullptr) co_return;
+    volume->over = true;
+    if (volume->lent) SP_AWAIT_DONE(take_back(lane, volume->id));
+    const std::string id = volume->id;  // later there may be a new one of that name
+    SP_AWAIT_VALUE(const Answer answer, delete_volume(lane, volume->there, id));
+    if (answer.ok()) check_gone(id);
   }
 
-  void remove_now(size_t lane, Volume& volume) {
+  Task<Answer> delete_volume(size_t lane, Success::Register there, std::string id) {
     const uint64_t value = ++value_last_;
-    success_.removal_started(volume.there, value);
-    change(lane, volume.there, value, Management::post("VolumeDelete/" + volume.id),
-           [this, id = volume.id](const Answer& answer) {  // of that name there may be a new one
-             if (answer.ok()) check_gone(id);
-           });
+    success_.removal_started(there, value);
+    SP_AWAIT_VALUE(Answer answer, send(lane, call_of(api::VolumeDelete{id})));
+    success_.ended(there, value, outcome_of(answer));
+    co_return answer;
   }
 
-  void change_template(size_t lane) {
+  Task<> change_template(size_t lane) {
     // Below level 2 one of two changes at once may be lost (PutTemplate in map/command.h).
     const map::Map* const map = cluster_.newest_map();
-    if (map == nullptr || map->cluster.feature_level < 2) return next(lane);
+    if (map == nullptr || map->cluster.feature_level < 2) return Nothing();
     const uint64_t value = ++value_last_;
     const bool size = random_.below(2) == 0;
-    api::Json json;
-    json.begin_object();
+    api::VolumeTemplateUpdate update{template_name};
     if (size)
-      json.put_number("size", value * limits::block_bytes);
+      update.settings.size_bytes = value * limits::block_bytes;
     else
-      json.put_number("bw", value);
-    write(lane, size ? template_size_ : template_limit_, value,
-          Management::post(std::string("VolumeTemplateUpdate/") + template_name,
-                           json.end_object().take()));
+      update.settings.limits.bandwidth = api::Fields::Limit{value};
+    return io::best_effort(
+        write(lane, size ? template_size_ : template_limit_, value, call_of(update)));
   }
 
   // The bucket
 
-  void set_pair(size_t lane, std::optional<uint64_t> version) {
+  Task<> set_pair(size_t lane, std::optional<uint64_t> version) {
     const uint64_t value = ++value_last_;
-    api::Json json;
-    json.begin_object().key("set").begin_object().put("k", std::to_string(value)).end_object();
-    if (version) json.put_number("runIfVersionIs", *version);
-    const Call call =
-        Management::post(std::string("KV/Set/") + bucket_name, json.end_object().take());
-    success_.started(pair_, value);
-    send(lane, call, tries_max, [this, lane, value, version](const Answer& answer, uint64_t) {
-      success_.ended(pair_, value, outcome_of(answer));
-      success_.set_ended(value, version, outcome_of(answer));
-      if (answer.error != "versionMismatch") return next(lane);
-      read_pair(lane, [this, lane, version](std::optional<uint64_t> now) {
-        if (now) success_.mismatch_confirmed(*version, *now);
-        next(lane);
-      });
-    });
+    const std::map<std::string, std::string> pairs{{"k", std::to_string(value)}};
+    const api::BucketSet request{bucket_name, pairs, version};
+    SP_AWAIT_VALUE(const Answer answer, write(lane, pair_, value, call_of(request)));
+    success_.set_ended(value, version, outcome_of(answer));
+    if (answer.error != "versionMismatch") co_return;
+    SP_AWAIT_VALUE(const auto now, read_pair(lane));
+    if (now) success_.mismatch_confirmed(*version, *now);
   }
 
-  void set_pair_on_condition(size_t lane) {
-    read_pair(lane, [this, lane](std::optional<uint64_t> version) {
-      if (!version) return next(lane);
-      // So that others come in between.
-      later(milliseconds(random_.below(100)), [this, lane, version] { set_pair(lane, version); });
-    });
+  Task<> set_pair_on_condition(size_t lane) {
+    SP_AWAIT_VALUE(const auto version, read_pair(lane));
+    if (!version) co_return;
+    // So that others come in between.
+    SP_AWAIT_DONE(world_delay(cluster_, milliseconds(random_.below(100))));
+    SP_AWAIT_DONE(set_pair(lane, version));
   }
 
-  void read_pair(size_t lane, std::function<void(std::optional<uint64_t> version)> then) {
-    send(lane, Management::get(std::string("KV/List/") + bucket_name), tries_max,
-         [this, then](const Answer& answer, uint64_t sent) {
-           if (!answer.ok()) return then(std::nullopt);
-           const auto version = static_cast<uint64_t>(answer.data["version"].integer_or_zero());
-           const uint64_t value = number_in(answer.data["pairs"]["k"].text_or_empty());
-           success_.found(pair_, value, sent);
-           success_.bucket_found(version, value, sent);
-           then(version);
-         });
+  // Yields the version of the bucket.
+  Task<std::optional<uint64_t>> read_pair(size_t lane) {
+    SP_AWAIT_VALUE(const auto answer, send(lane, call_of(api::BucketList{bucket_name})));
+    if (!answer.ok()) co_return std::nullopt;
+    api::Bucket bucket = data_of<api::BucketList>(answer);
+    const uint64_t value = number_in(bucket.pairs["k"]);
+    success_.found(pair_, value, answer.sent);
+    success_.bucket_found(bucket.version, value, answer.sent);
+    co_return bucket.version;
   }
 
   // What they see
 
-  void look(size_t lane, uint64_t draw, std::function<void()> then) {
-    if (draw % 3 == 0) return read_pair(lane, [then](std::optional<uint64_t>) { then(); });
-    const bool list = draw % 3 == 1;
-    const char* const volumes = draw % 6 == 4 ? "VolumesSpace" : "VolumesList";
-    send(lane,
-         Management::get(list ? volumes : std::string("VolumeTemplateDescribe/") + template_name),
-         tries_max, [this, list, then](const Answer& answer, uint64_t sent) {
-           if (answer.ok() && list) found_volumes(answer.data, sent);
-           if (answer.ok() && !list) {
-             success_.found(template_size_,
-                            number_in(answer.data["size"].text_or_empty()) / limits::block_bytes,
-                            sent);
-             success_.found(template_limit_, number_in(answer.data["bw"].text_or_empty()), sent);
-           }
-           then();
-         });
+  Task<> look(size_t lane, uint64_t draw) {
+    if (draw % 3 == 0) return io::best_effort(read_pair(lane));
+    if (draw % 3 == 2) return read_template(lane);
+    return io::best_effort(read_volumes(lane, draw % 6 == 4 ? "VolumesSpace" : "VolumesList"));
+  }
+
+  Task<> read_template(size_t lane) {
+    const Call call = Management::get(std::string("VolumeTemplateDescribe/") + template_name);
+    SP_AWAIT_VALUE(const auto answer, send(lane, call));
+    if (!answer.ok()) co_return;
+    const uint64_t size = number_in(answer.data["size"].text_or_empty());
+    success_.found(template_size_, size / limits::block_bytes, answer.sent);
+    success_.found(template_limit_, number_in(answer.data["bw"].text_or_empty()), answer.sent);
+  }
+
+  Task<TimedAnswer> read_volumes(size_t lane, const char* call) {
+    SP_AWAIT_VALUE(auto answer, send(lane, Management::get(call)));
+    if (answer.ok()) found_volumes(answer.data, answer.sent);
+    co_return answer;
+  }
+
+  // 0: the volume is not of an administrator.
+  static uint64_t number_of(const api::Value& row) {
+    return number_in(row["tags"]["n"].text_or_empty());
   }
 
   void found_volumes(const api::Value& list, uint64_t sent) {
     std::map<uint64_t, const api::Value*> rows;
-    for (const api::Value& row : list.elements())
-      rows[number_in(row["tags"]["n"].text_or_empty())] = &row;
+    for (const api::Value& row : list.elements()) rows[number_of(row)] = &row;
     for (Volume& volume : volumes_) {
       const auto at = rows.find(volume.number);
       if (at == rows.end()) {
@@ -416,73 +375,40 @@ class Administrators::Impl : public std::enable_shared_from_this<Impl> {
     return found.ok() ? *found : nullptr;
   }
 
-  // The end
-
-  void clear_step() {
-    const bool busy =
-        std::any_of(lanes_.begin(), lanes_.end(), [](const Lane& lane) { return lane.busy; });
-    if (busy || sweeping_) return;
-    sweeping_ = true;
-    cluster_.end_guests();
-    sweep();
-  }
-
-  void sweep() {
-    waits_for_ = "the list of volumes";
-    send(0, Management::get("VolumesList"), tries_max, [this](const Answer& answer, uint64_t sent) {
-      if (!answer.ok()) return later(clear_pause, [this] { sweep(); });
-      found_volumes(answer.data, sent);
-      for (const api::Value& row : answer.data.elements()) {
-        const uint64_t number = number_in(row["tags"]["n"].text_or_empty());
-        if (number == 0) continue;
-        Volume& volume = volumes_[number - 1];
-        const std::string id = "~" + row["globalId"].text_or_empty();
-        const uint64_t value = ++value_last_;
-        success_.removal_started(volume.there, value);
+  Task<> delete_all() {
+    while (true) {
+      waits_for_ = "the list of volumes";
+      SP_AWAIT_VALUE(Answer answer, read_volumes(0, "VolumesList"));
+      if (answer.ok()) {
+        const auto row = std::ranges::find_if(answer.data.elements(), number_of);
+        if (row == answer.data.elements().end()) co_return;
+        const std::string id = "~" + (*row)["globalId"].text_or_empty();
         waits_for_ = "the deletion of volume " + id;
-        return send(0, Management::post("VolumeDelete/" + id), tries_max,
-                    [this, &volume, value](const Answer& deleted, uint64_t) {
-                      waits_for_ += ": " + deleted.error + " " + deleted.text;
-                      success_.ended(volume.there, value, outcome_of(deleted));
-                      later(deleted.ok() ? io::Duration() : io::Duration(clear_pause),
-                            [this] { sweep(); });
-                    });
+        SP_AWAIT_VALUE(answer, delete_volume(0, volumes_[number_of(*row) - 1].there, id));
+        waits_for_ += ": " + answer.error + " " + answer.text;
       }
-      look_last(0);
-    });
-  }
-
-  void look_last(uint64_t draw) {
-    if (draw == 3) {
-      cleared_ = true;
-      return;
+      if (!answer.ok()) SP_AWAIT_DONE(world_delay(cluster_, clear_pause));
     }
-    look(0, draw, [this, draw] { look_last(draw + 1); });
   }
 
   Cluster& cluster_;
   io::Duration pause_mean_;
   io::SeededRandom random_;
   Success success_;
-  std::vector<Lane> lanes_;
-  std::deque<Volume> volumes_;  // [number - 1]
+  std::vector<size_t> processes_;  // by lane: the management service that it asks first
+  std::deque<Volume> volumes_;     // [number - 1]
   Success::Register pair_, template_size_, template_limit_;
   uint64_t value_last_ = 0;
-  bool clearing_ = false, sweeping_ = false, cleared_ = false;
+  bool clearing_ = false;
   std::string waits_for_ = "an administrator";
+  Task<> task_;
 };
 
-Administrators::Administrators(Cluster& cluster, uint32_t count, io::Duration pause_mean)
-    : impl_(std::make_shared<Impl>(cluster, count, pause_mean)) {}
-Administrators::~Administrators() = default;
-void Administrators::start() { impl_->start(); }
-void Administrators::clear() { impl_->clear(); }
-bool Administrators::cleared() const { return impl_->cleared(); }
-std::string Administrators::waits_for() const { return impl_->waits_for(); }
+}  // namespace
 
-std::string Administrators::check() {
-  const std::string& why = impl_->success().failure();
-  return why.empty() ? why : "success: " + why;
+std::unique_ptr<Actor> make_administrators(Cluster& cluster, uint32_t count,
+                                           io::Duration pause_mean) {
+  return std::make_unique<Administrators>(cluster, count, pause_mean);
 }
 
 }  // namespace sp::sim

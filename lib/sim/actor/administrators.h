@@ -7,32 +7,15 @@
 // them, and the last thing that they do is to delete them.
 #pragma once
 #include <memory>
-#include <string>
-#include <vector>
 
 #include "sim/actor/actor.h"
-#include "sim/check/success.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
-class Administrators final : public Actor {
- public:
-  // `pause_mean`: between two calls of one of them.
-  Administrators(Cluster& cluster, uint32_t count, io::Duration pause_mean);
-  ~Administrators() override;
-
-  void start() override;
-  // They finish what they are about and look at everything once more; then nothing of theirs is
-  // left. `cleared` says when.
-  void clear() override;
-  bool cleared() const override;
-  std::string waits_for() const override;
-  std::string check() override;
-
- private:
-  class Impl;
-  std::shared_ptr<Impl> impl_;
-};
+// `pause_mean`: between two calls of one of them. After clear() they finish their calls, delete
+// their volumes, and look at everything once more.
+std::unique_ptr<Actor> make_administrators(Cluster& cluster, uint32_t count,
+                                           io::Duration pause_mean);
 
 }  // namespace sp::sim

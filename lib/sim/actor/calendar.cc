@@ -4,9 +4,10 @@
 #include <map>
 #include <vector>
 
-#include "api/value.h"
+#include "api/calls/snapshots.h"
 #include "platform/base/checksum.h"
 #include "platform/io/random.h"
+#include "sim/actor/actions.h"
 
 namespace sp::sim {
 
@@ -20,22 +21,20 @@ constexpr int64_t life_s = 24 * 3600;
 constexpr int64_t tolerance_s = 11 * 60;
 constexpr auto look_again = milliseconds(200);
 
-}  // namespace
-
-class Calendar::Impl : public std::enable_shared_from_this<Impl> {
+class Calendar final : public Actor {
  public:
-  Impl(Cluster& cluster, uint32_t count, uint32_t reprieves)
+  Calendar(Cluster& cluster, uint32_t count, uint32_t reprieves)
       : cluster_(cluster),
         count_(count),
         reprieves_(reprieves),
         random_(mix64(cluster.world.seed() ^ 0xca1e0dull)) {}
 
-  void start() {
-    if (count_ > 0) pause();
-    for (uint32_t n = 0; n < reprieves_; ++n) take_short_soon();
+  void start() override {
+    if (count_ > 0) tasks_.add(take_for_a_day());
+    for (uint32_t n = 0; n < reprieves_; ++n) tasks_.add(take_and_reprieve());
   }
 
-  std::string check() {
+  std::string check() override {
     if (count_ + reprieves_ > 0 && !has_recorded_time_) watch_first_time();
     const map::Map* const map = kept_.empty() ? nullptr : cluster_.newest_map();
     if (map == nullptr || map->index == seen_) return "";
@@ -54,31 +53,21 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
     return "";
   }
 
-  void clear() {
+  void clear() override {
     clearing_ = true;
     kept_.clear();
-    if (count_ + reprieves_ > 0) remove();
+    if (count_ + reprieves_ > 0) tasks_.add(remove_all());
   }
-  bool cleared() const { return count_ + reprieves_ == 0 || (cleared_ && calls_ == 0); }
-  std::string waits_for() const { return waits_for_; }
+  bool cleared() const override {
+    return count_ + reprieves_ == 0 || (clearing_ && waits_for_.empty() && calls_ == 0);
+  }
+  std::string waits_for() const override { return waits_for_; }
 
  private:
   struct Kept {
     uint64_t index = 0;   // of the map that has it
     int64_t asked_s = 0;  // when, by the true clock less first_lag_s_
   };
-
-  void later(io::Duration pause, std::function<void()> work) {
-    const auto box = std::make_shared<std::function<void()>>(std::move(work));
-    cluster_.world.at(pause, [weak = weak_from_this(), box] {
-      if (weak.lock()) (*box)();
-    });
-  }
-  void pause() {
-    later(milliseconds(1 + random_.below(2000)), [this] {
-      if (!clearing_) take();
-    });
-  }
 
   int64_t now_s() const {
     return (cluster_.setup.world.wall_start_ms + cluster_.world.now().ns / 1'000'000) / 1000;
@@ -102,83 +91,72 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
     first_lag_s_ = std::clamp<int64_t>(now_s() - recorded_s, 0, first_lag_s_);
   }
 
-  void take() {
-    const map::Map* const map = cluster_.newest_map();
-    if (kept_.size() >= count_ || map == nullptr || map->cluster.feature_level < 3) return pause();
-    const VolumeId volume = cluster_.volumes[random_.below(cluster_.volumes.size())];
-    const std::string json = R"({"name":")" + (name_begin + std::to_string(++names_)) +
-                             R"(","deleteAfter":)" + std::to_string(life_s) + "}";
+  Task<Management::Answer> send(Management::Call call) {
     ++calls_;
-    cluster_.administrate(
-        Management::post("VolumeSnapshot/" + cluster_.volume_name(volume), json),
-        [this, self = shared_from_this(), asked_s = now_s()](const Management::Answer& answer) {
-          --calls_;
-          const auto id =
-              static_cast<VolumeId>(answer.data["snapshotVisibleVolumeId"].integer_or_zero());
-          if (answer.ok() && id != 0 && !clearing_)
-            kept_[id] = {answer.generation, asked_s - first_lag_s_};
-          pause();
-        });
+    SP_AWAIT_VALUE(auto answer, call_api(cluster_, std::move(call)));
+    --calls_;
+    co_return answer;
   }
 
-  void take_short_soon() {
-    later(milliseconds(1 + random_.below(4000)), [this] {
-      if (!clearing_) take_short();
-    });
+  bool has_level(uint32_t level) {
+    const map::Map* const map = cluster_.newest_map();
+    return map != nullptr && map->cluster.feature_level >= level;
   }
 
-  void take_short() {
-    const map::Map* const map = cluster_.newest_map();
-    if (map == nullptr || map->cluster.feature_level < map::level_of_premises)
-      return take_short_soon();
+  api::VolumeSnapshot new_snapshot(int64_t delete_after_s) {
     const VolumeId volume = cluster_.volumes[random_.below(cluster_.volumes.size())];
-    const std::string name = name_begin + std::to_string(++names_);
-    ++calls_;
-    cluster_.administrate(
-        Management::post("VolumeSnapshot/" + cluster_.volume_name(volume),
-                         R"({"name":")" + name + R"(","deleteAfter":1})"),
-        [this, self = shared_from_this(), name](const Management::Answer& answer) {
-          --calls_;
-          if (!answer.ok()) return take_short_soon();
-          const auto id =
-              static_cast<VolumeId>(answer.data["snapshotVisibleVolumeId"].integer_or_zero());
-          later(milliseconds(1000 + random_.below(3000)), [this, id, name] { reprieve(id, name); });
-        });
+    return {.volume = cluster_.volume_name(volume),
+            .name = name_begin + std::to_string(++names_),
+            .expiry = {.after_s = delete_after_s}};
+  }
+
+  void expect_kept(const Management::Answer& taken, uint64_t index, int64_t asked_s) {
+    const VolumeId id = data_of<api::VolumeSnapshot>(taken).id;
+    if (!clearing_) kept_[id] = {index, asked_s - first_lag_s_};
+  }
+
+  Task<> take_for_a_day() {
+    while (kept_.size() < count_) {
+      SP_AWAIT_DONE(world_delay(cluster_, milliseconds(1 + random_.below(2000))));
+      if (clearing_) co_return;
+      if (kept_.size() >= count_ || !has_level(3)) continue;
+      const int64_t asked_s = now_s();
+      SP_AWAIT_VALUE(const auto taken, send(call_of(new_snapshot(life_s))));
+      if (taken.ok()) expect_kept(taken, taken.generation, asked_s);
+    }
   }
 
   // Too late is no fault; but what was granted holds.
-  void reprieve(VolumeId id, const std::string& name) {
-    if (clearing_) return;
-    ++calls_;
-    cluster_.administrate(
-        Management::post("SnapshotUpdate/" + name,
-                         R"({"deleteAfter":)" + std::to_string(life_s) + "}"),
-        [this, self = shared_from_this(), id, asked_s = now_s()](const Management::Answer& answer) {
-          --calls_;
-          if (!answer.ok()) return take_short_soon();
-          if (!clearing_) kept_[id] = {answer.generation, asked_s - first_lag_s_};
-        });
+  Task<> take_and_reprieve() {
+    while (true) {
+      SP_AWAIT_DONE(world_delay(cluster_, milliseconds(1 + random_.below(4000))));
+      if (clearing_) co_return;
+      if (!has_level(map::level_of_premises)) continue;
+      const api::VolumeSnapshot snapshot = new_snapshot(1);
+      SP_AWAIT_VALUE(const auto taken, send(call_of(snapshot)));
+      if (!taken.ok()) continue;
+      SP_AWAIT_DONE(world_delay(cluster_, milliseconds(1000 + random_.below(3000))));
+      if (clearing_) co_return;
+      const int64_t asked_s = now_s();
+      const api::SnapshotUpdate reprieve{.snapshot = snapshot.name, .expiry = {.after_s = life_s}};
+      SP_AWAIT_VALUE(const auto granted, send(call_of(reprieve)));
+      if (granted.ok()) co_return expect_kept(taken, granted.generation, asked_s);
+    }
   }
 
   // Those too of which nobody was told that they were taken.
-  void remove() {
-    const map::Map* const map = cluster_.newest_map();
-    cleared_ = map != nullptr;
-    waits_for_ = map == nullptr ? "a map" : "";
-    if (map != nullptr) {
-      for (const auto& [id, volume] : map->volumes) {
-        if (!volume.name.starts_with(name_begin)) continue;
-        cleared_ = false;
-        waits_for_ = "the end of snapshot " + volume.name;
-        if (calls_ > 0) break;
-        ++calls_;
-        cluster_.administrate(
-            Management::post("SnapshotDelete/" + volume.name),
-            [this, self = shared_from_this()](const Management::Answer&) { --calls_; });
-        break;
-      }
+  Task<> remove_all() {
+    while (true) {
+      const map::Map* const map = cluster_.newest_map();
+      std::string name;
+      if (map != nullptr)
+        for (const auto& [id, volume] : map->volumes)
+          if (name.empty() && volume.name.starts_with(name_begin)) name = volume.name;
+      waits_for_ = map == nullptr ? "a map" : name.empty() ? "" : "the end of snapshot " + name;
+      if (!name.empty() && calls_ == 0)
+        tasks_.add(io::best_effort(send(call_of(api::SnapshotDelete{name}))));
+      SP_AWAIT_DONE(world_delay(cluster_, look_again));
     }
-    later(look_again, [this] { remove(); });
   }
 
   Cluster& cluster_;
@@ -189,17 +167,15 @@ class Calendar::Impl : public std::enable_shared_from_this<Impl> {
   uint32_t calls_ = 0;
   int64_t first_lag_s_ = 0;  // of most clocks, before the cluster recorded its first time
   bool has_recorded_time_ = false;
-  bool clearing_ = false, cleared_ = false;
+  bool clearing_ = false;
   std::string waits_for_;
+  io::TaskGroup tasks_;
 };
 
-Calendar::Calendar(Cluster& cluster, uint32_t count, uint32_t reprieves)
-    : impl_(std::make_shared<Impl>(cluster, count, reprieves)) {}
-Calendar::~Calendar() = default;
-void Calendar::start() { impl_->start(); }
-std::string Calendar::check() { return impl_->check(); }
-void Calendar::clear() { impl_->clear(); }
-bool Calendar::cleared() const { return impl_->cleared(); }
-std::string Calendar::waits_for() const { return impl_->waits_for(); }
+}  // namespace
+
+std::unique_ptr<Actor> make_calendar(Cluster& cluster, uint32_t count, uint32_t reprieves) {
+  return std::make_unique<Calendar>(cluster, count, reprieves);
+}
 
 }  // namespace sp::sim

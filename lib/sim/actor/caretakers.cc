@@ -5,10 +5,13 @@
 #include <set>
 
 #include "api/errors.h"
+#include "backup/volumecare/requests.h"
 #include "backup/volumecare/run.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/checksum.h"
 #include "platform/io/random.h"
+#include "platform/io/waits.h"
+#include "sim/actor/actions.h"
 
 namespace sp::sim {
 
@@ -19,8 +22,17 @@ constexpr char cared_policies[] = "[policy:p]\nevery = 5m\nlast = 2\nhourly = 2\
 constexpr int64_t cared_every_s = 300, cared_haste = 150;  // a slot lasts two seconds
 constexpr size_t cared_last = 2, cared_points_max = 5;
 
-// One process of sp-vcctl. Once it is killed none of its callbacks runs.
-class CareProcess final : public keeper::Line, public std::enable_shared_from_this<CareProcess> {
+Task<Management::Answer> ask_service(Cluster& cluster, size_t service,
+                                     const api::EncodedCall& call) {
+  return Task<Management::Answer>::from_callback([&](auto resolve) {
+    cluster.management.ask(service % cluster.management.count(),
+                           {call.is_post ? "POST" : "GET", call.path, call.json},
+                           std::chrono::seconds(3), resolve);
+  });
+}
+
+// One process of sp-vcctl.
+class CareProcess final : public api::AsyncClient, public keeper::Process {
  public:
   struct Shared {
     Cluster& cluster;
@@ -30,15 +42,17 @@ class CareProcess final : public keeper::Line, public std::enable_shared_from_th
   CareProcess(Shared& shared, std::string name, size_t service, std::function<int64_t()> wall_ms)
       : shared_(shared), name_(std::move(name)), service_(service), wall_ms_(std::move(wall_ms)) {}
 
-  void ask(keeper::Call call, std::function<void(Result<api::Value>)> done) override {
-    send({call.changes ? "POST" : "GET", call.path, call.json}, 8, std::move(done));
+  Task<Result<api::Value>> send(api::EncodedCall request) override {
+    for (uint32_t tries_left = 7;; --tries_left, ++service_) {
+      SP_AWAIT_VALUE(Management::Answer answer, ask_service(shared_.cluster, service_, request));
+      if (answer.ok()) co_return std::move(answer.data);
+      const bool unknown = answer.kind == Management::Answer::Kind::unknown;
+      if (tries_left == 0 || !(may_succeed_later(answer) || (unknown && !request.is_post)))
+        co_return Error(code_of(answer), answer.error + ": " + answer.text);
+      SP_AWAIT_DONE(pause(std::chrono::milliseconds(20 + shared_.random.below(200))));
+    }
   }
-  void pause(io::Duration length, std::function<void()> then) override {
-    shared_.cluster.world.at(
-        length, [weak = weak_from_this(), box = std::make_shared<std::function<void()>>(then)] {
-          if (const auto alive = weak.lock()) (*box)();
-        });
-  }
+  Task<> pause(io::Duration length) override { return world_delay(shared_.cluster, length); }
   std::string self() const override { return name_; }
   bool has_ended(const std::string& process) const override {
     return shared_.known_ended.contains(process);
@@ -46,27 +60,7 @@ class CareProcess final : public keeper::Line, public std::enable_shared_from_th
   io::Instant now() const override { return shared_.cluster.world.now(); }
   int64_t wall_ms() const override { return wall_ms_(); }
 
-  keeper::Run run{*this, {.patience = std::chrono::seconds(20)}};
-
  private:
-  void send(const Management::Call& call, uint32_t tries,
-            std::function<void(Result<api::Value>)> done) {
-    Management& management = shared_.cluster.management;
-    management.ask(
-        service_ % management.count(), call, std::chrono::seconds(3),
-        [this, weak = weak_from_this(), call, tries,
-         done = std::move(done)](const Management::Answer& answer) {
-          const auto alive = weak.lock();
-          if (!alive) return;
-          if (answer.ok()) return done(answer.data);
-          const bool unknown = answer.kind == Management::Answer::Kind::unknown;
-          if (tries == 1 || !(may_succeed_later(answer) || (unknown && call.method == "GET")))
-            return done(Error(code_of(answer), answer.error + ": " + answer.text));
-          ++service_;
-          pause(std::chrono::milliseconds(20 + shared_.random.below(200)),
-                [this, call, tries, done] { send(call, tries - 1, done); });
-        });
-  }
   static Code code_of(const Management::Answer& answer) {
     if (answer.kind == Management::Answer::Kind::unknown) return Code::timed_out;
     const api::ErrorKind* const kind = api::error_kind(answer.error);
@@ -89,7 +83,7 @@ care::Points points_in(const map::Map& map) {
 
 }  // namespace
 
-class Caretakers::Impl : public std::enable_shared_from_this<Impl> {
+class Caretakers::Impl {
  public:
   Impl(Cluster& cluster, bool at_work)
       : cluster_(cluster),
@@ -98,7 +92,7 @@ class Caretakers::Impl : public std::enable_shared_from_this<Impl> {
         clocks_leap_(shared_.random.below(2) == 0) {}
 
   void start() {
-    if (stage_ == Stage::preparing) prepare(0);
+    if (stage_ == Stage::preparing) work_ = work();
   }
 
   std::string check() {
@@ -127,122 +121,115 @@ class Caretakers::Impl : public std::enable_shared_from_this<Impl> {
     const bool worked = stage_ == Stage::working;
     stage_ = worked ? Stage::settling : Stage::removing;
     stopped_ms_ = wall_ms(0);
-    for (size_t node = 0; node < nodes_.size(); ++node) end_process(node);
+    work_.cancel();
     shared_.known_ended = all_processes_;
-    worked ? begin_run(0) : remove();
+    work_ = worked ? settle() : remove();
   }
-  bool cleared() const { return stage_ == Stage::idle || (nothing_left_ && calls_ == 0); }
+  bool cleared() const { return stage_ == Stage::idle || (nothing_left_ && calls_.size() == 0); }
   std::string waits_for() const { return waits_for_; }
 
  private:
   enum class Stage : uint8_t { idle, preparing, working, settling, removing };
-  struct Node {
-    std::shared_ptr<CareProcess> process;
-    int64_t ahead_ms = 0;
-  };
   struct Born {
     uint64_t serial = 0;
     int64_t slot_s = 0;
   };
 
-  void later(uint64_t most_ms, std::function<void()> work) {
-    const auto box = std::make_shared<std::function<void()>>(std::move(work));
-    cluster_.world.at(std::chrono::milliseconds(1 + shared_.random.below(most_ms)),
-                      [weak = weak_from_this(), box] {
-                        if (weak.lock()) (*box)();
-                      });
+  Task<> pause_up_to(uint64_t most_ms) {
+    return world_delay(cluster_, std::chrono::milliseconds(1 + shared_.random.below(most_ms)));
   }
 
   int64_t wall_ms(size_t node) const {
     return cluster_.setup.world.wall_start_ms + cluster_.world.now().ns / 1'000'000 * cared_haste +
-           nodes_[node].ahead_ms;
+           ahead_ms_[node];
   }
 
-  // Each step again until it is known to be done. One whose answer is lost does not hold up the
-  // end.
-  void prepare(size_t step) {
-    const auto volume = [](const char* name, const std::string& tags) {
-      return keeper::post("VolumeCreate", std::string(R"({"name":")") + cared_prefix + name +
-                                              R"(","template":"work","size":8388608,"tags":{)" +
-                                              tags + R"("vc-policy":"p"}})");
-    };
-    const std::array steps = {
-        keeper::post(std::string("KV/Create/") + care::config_bucket),
-        keeper::set_pairs(care::config_bucket, {{care::config_key, cared_policies}}, std::nullopt),
-        volume("a", R"("cvm":"1",)"), volume("b", R"("cvm":"1",)"), volume("c", "")};
-    if (stage_ != Stage::preparing) return;
-    if (step == steps.size()) {
-      stage_ = Stage::working;
-      for (size_t node = 0; node < nodes_.size(); ++node) begin_run(node);
-      return;
-    }
-    const map::Map* const map = cluster_.newest_map();
-    if (map == nullptr || map->cluster.feature_level < map::level_of_trash)
-      return later(1000, [this, step] { prepare(step); });
-    ask(steps[step], [this, step](const Management::Answer& answer) {
-      const bool done = answer.ok() || answer.error == api::names::exists;
-      later(done ? 2 : 200, [this, next = step + (done ? 1 : 0)] { prepare(next); });
+  // The request counts as open until its answer, also if nobody awaits the task.
+  Task<Management::Answer> ask(const api::EncodedCall& call) {
+    return Task<Management::Answer>::from_callback([&](auto resolve) {
+      calls_.add(ask_service(cluster_, service_, call), [this, resolve](const auto& answer) {
+        if (!answer.ok()) service_ = answer.process + 1;
+        resolve(answer);
+      });
     });
   }
 
-  void ask(const keeper::Call& call, Management::Done done) {
-    ++calls_;
-    cluster_.management.ask(service_ % cluster_.management.count(),
-                            Management::post(call.path, call.json), std::chrono::seconds(3),
-                            [this, self = shared_from_this(),
-                             done = std::move(done)](const Management::Answer& answer) {
-                              --calls_;
-                              if (!answer.ok()) service_ = answer.process + 1;
-                              done(answer);
-                            });
+  // Again until it is known to be done. A request whose answer is lost does not hold up the end.
+  Task<> prepare(api::EncodedCall call) {
+    for (bool is_done = false; !is_done;) {
+      const map::Map* const map = cluster_.newest_map();
+      if (map == nullptr || map->cluster.feature_level < map::level_of_trash) {
+        SP_AWAIT_DONE(pause_up_to(1000));
+        continue;
+      }
+      SP_AWAIT_VALUE(const Management::Answer answer, ask(call));
+      is_done = answer.ok() || answer.error == api::names::exists;
+      SP_AWAIT_DONE(pause_up_to(is_done ? 2 : 200));
+    }
   }
 
-  void begin_run(size_t node) {
+  Task<> work() {
+    const keeper::Pairs policies{{care::config_key, cared_policies}};
+    SP_AWAIT_DONE(prepare(api::encode_call(api::BucketCreate{care::config_bucket})));
+    SP_AWAIT_DONE(prepare(api::encode_call(api::BucketSet{care::config_bucket, policies})));
+    for (char letter = 'a'; letter <= 'c'; ++letter) {
+      api::VolumeCreate create{.name = std::string(cared_prefix) + letter, .size = 8U << 20};
+      create.placement.template_name = "work";
+      create.tags[care::tag::policy] = "p";
+      if (letter != 'c') create.tags["cvm"] = "1";
+      SP_AWAIT_DONE(prepare(api::encode_call(create)));
+    }
+    stage_ = Stage::working;
+    const Task<> first_node = keep_running(0);
+    SP_AWAIT_DONE(keep_running(1));
+  }
+
+  Task<> keep_running(size_t node) {
+    while (true) {
+      SP_AWAIT_DONE(io::best_effort(run_once(node)));
+      SP_AWAIT_DONE(pause_up_to(3000));
+    }
+  }
+
+  Task<> settle() {
+    while (true) {
+      SP_AWAIT_VALUE(const bool was_idle, run_once(0));
+      if (was_idle && is_pruned()) break;
+      SP_AWAIT_DONE(pause_up_to(200));
+    }
+    stage_ = Stage::removing;
+    SP_AWAIT_DONE(remove());
+  }
+
+  // Yields whether the run had nothing to do.
+  Task<bool> run_once(size_t node) {
     const bool settling = stage_ == Stage::settling;
     if (clocks_leap_ && !settling && shared_.random.below(4) == 0) {
       constexpr int64_t leaps_s[] = {0, 0, 200, -3600, 3600, 400 * 86400, -30 * 86400};
-      nodes_[node].ahead_ms = 1000 * leaps_s[shared_.random.below(std::size(leaps_s))];
+      ahead_ms_[node] = 1000 * leaps_s[shared_.random.below(std::size(leaps_s))];
     }
     const std::string name = "run " + std::to_string(all_processes_.size());
     all_processes_.insert(name);
-    const auto process = nodes_[node].process = std::make_shared<CareProcess>(
-        shared_, name, node,
-        [this, node, settling] { return settling ? stopped_ms_ : wall_ms(node); });
-    const auto if_there = [this, node, name](std::function<void()> work) {
-      return [this, node, name, work = std::move(work)] {
-        if (nodes_[node].process && nodes_[node].process->self() == name) work();
-      };
-    };
-    process->run.start([this, node, if_there](const keeper::Report& report) {
-      const bool idle = report.taken.empty() && report.deleted.empty() && report.problems.empty();
-      waits_for_ = report.ended_by           ? report.ended_by->message()
-                   : report.problems.empty() ? "a run that has nothing to do"
-                                             : report.problems[0].text;
-      cluster_.note("caretaker " + std::to_string(node) + ": " +
-                    std::to_string(report.taken.size()) + " taken, " +
-                    std::to_string(report.deleted.size()) + " deleted");
-      later(1, if_there([this, node, idle = idle && !report.ended_by] { after_run(node, idle); }));
-    });
-    if (!settling && shared_.random.below(5) == 0)
-      later(300, if_there([this, node] { after_run(node, false); }));
-  }
-
-  // Of one in ten nobody learns that it has ended: its lock has to time out.
-  void end_process(size_t node) {
-    const auto process = std::exchange(nodes_[node].process, nullptr);
-    if (process && (stage_ != Stage::working || shared_.random.below(10) != 0))
-      shared_.known_ended.insert(process->self());
-  }
-
-  void after_run(size_t node, bool idle) {
-    end_process(node);
-    if (stage_ == Stage::settling && idle && is_pruned()) {
-      stage_ = Stage::removing;
-      return remove();
+    CareProcess process(shared_, name, node,
+                        [this, node, settling] { return settling ? stopped_ms_ : wall_ms(node); });
+    auto run = keeper::run_policies(process, process, {.patience = std::chrono::seconds(20)});
+    if (!settling && shared_.random.below(5) == 0) {
+      Task<> killed = pause_up_to(300);
+      SP_AWAIT_DONE(io::first_of(run, killed));
+    } else {
+      co_await run;
     }
-    later(stage_ == Stage::settling ? 200 : 3000, [this, node, stage = stage_] {
-      if (stage_ == stage) begin_run(node);
-    });
+    // Of one in ten nobody learns that it has ended: its lock has to time out.
+    if (settling || shared_.random.below(10) != 0) shared_.known_ended.insert(name);
+    if (!run.is_done()) co_return false;
+    const keeper::Report& report = run.value();
+    waits_for_ = report.ended_by           ? report.ended_by->message()
+                 : report.problems.empty() ? "a run that has nothing to do"
+                                           : report.problems[0].text;
+    cluster_.note("caretaker " + std::to_string(node) + ": " + std::to_string(report.taken.size()) +
+                  " taken, " + std::to_string(report.deleted.size()) + " deleted");
+    co_return report.taken.empty() && report.deleted.empty() && report.problems.empty() &&
+        !report.ended_by;
   }
 
   bool is_pruned() {
@@ -275,19 +262,26 @@ class Caretakers::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   // Goes on looking: what nobody was told of may still come.
-  void remove() {
-    later(200, [this] { remove(); });
+  Task<> remove() {
+    while (true) {
+      delete_leftovers();
+      SP_AWAIT_DONE(pause_up_to(200));
+    }
+  }
+
+  void delete_leftovers() {
     const map::Map* const map = cluster_.newest_map();
     nothing_left_ = map != nullptr;
     if (map == nullptr) return;
-    const bool may_ask = calls_ == 0;
+    const bool may_ask = calls_.size() == 0;
     for (const auto& [id, volume] : map->volumes) {
       if (!volume.name.starts_with(cared_prefix)) continue;
       nothing_left_ = false;
       waits_for_ = "the end of " + volume.name;
-      const char* const call = map::is_snapshot(*map, id) ? "SnapshotDelete/" : "VolumeDelete/";
-      if (may_ask)
-        ask(keeper::post(call + volume.name, R"({"now":true})"), [](const Management::Answer&) {});
+      if (!may_ask) continue;
+      (void)ask(map::is_snapshot(*map, id)
+                    ? api::encode_call(api::SnapshotDelete{volume.name, true})
+                    : api::encode_call(api::VolumeDelete{volume.name, true}));
     }
   }
 
@@ -295,17 +289,19 @@ class Caretakers::Impl : public std::enable_shared_from_this<Impl> {
   CareProcess::Shared shared_;
   Stage stage_;
   bool clocks_leap_, out_of_order_ = false, nothing_left_ = false;
-  std::array<Node, 2> nodes_;
+  std::array<int64_t, 2> ahead_ms_{};  // of the clock of each node
   std::set<std::string> all_processes_;
   std::map<std::string, std::vector<Born>> born_;  // by entity, the oldest first
   int64_t stopped_ms_ = 0;                         // what clocks show in the end
   uint64_t seen_ = 0;
-  size_t calls_ = 0, service_ = 0;
+  size_t service_ = 0;
   std::string waits_for_;
+  io::TaskGroup calls_;
+  Task<> work_;
 };
 
 Caretakers::Caretakers(Cluster& cluster, bool at_work)
-    : impl_(std::make_shared<Impl>(cluster, at_work)) {}
+    : impl_(std::make_unique<Impl>(cluster, at_work)) {}
 Caretakers::~Caretakers() = default;
 void Caretakers::start() { impl_->start(); }
 std::string Caretakers::check() { return impl_->check(); }

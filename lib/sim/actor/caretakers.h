@@ -27,7 +27,7 @@ class Caretakers final : public Actor {
 
  private:
   class Impl;
-  std::shared_ptr<Impl> impl_;
+  std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace sp::sim

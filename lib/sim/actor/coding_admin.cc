@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include "api/calls/templates.h"
 #include "cluster/map/band_rules.h"
 #include "platform/base/checksum.h"
 #include "platform/base/probe.h"
+#include "sim/actor/actions.h"
 
 namespace sp::sim {
 
@@ -108,12 +110,10 @@ uint64_t CodingAdmin::any_rate() {
 
 void CodingAdmin::send(const map::AllocationGroup& group, std::optional<uint32_t> data,
                        uint64_t rate) {
-  api::Json json;
-  json.begin_object();
-  if (data) json.put("scheme", *data == 0 ? "none" : std::to_string(*data) + "+2");
-  if (data.value_or(0) != 0) json.put_number("afterMs", options_.after_ms);
-  json.put_number("rate", rate).end_object();
-  const auto call = Management::post("SpTemplateErasure/" + group.template_name, json.take());
+  api::SpTemplateErasure request{.name = group.template_name, .rate = rate};
+  if (data) request.scheme = *data == 0 ? "none" : std::to_string(*data) + "+2";
+  if (data.value_or(0) != 0) request.after_ms = options_.after_ms;
+  const auto call = call_of(request);
   waits_for_ = call.path + " " + call.json;
   cluster_.note("coding: " + waits_for_);
   ++open_;

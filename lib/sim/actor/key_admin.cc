@@ -1,7 +1,9 @@
 #include "sim/actor/key_admin.h"
 
+#include "api/calls/security.h"
 #include "cluster/wire/key_store.h"
 #include "platform/base/checksum.h"
+#include "sim/actor/actions.h"
 
 namespace sp::sim {
 
@@ -33,14 +35,12 @@ void KeyAdmin::act_later() {
 
 Management::Call KeyAdmin::next_call(const map::Map& map) {
   if (requires_keys_ && !map.cluster.node_keys_required)
-    return Management::post("SpSecuritySet", R"({"nodeKeysRequired":true})");
+    return call_of(api::SpSecuritySet{{.node_keys_required = true}});
   // A node that misses more rotations of a peer needs an administrator.
   const auto node = static_cast<NodeId>(1 + random_.below(cluster_.nodes.size()));
   if (random_.below(3) != 0 && ++rotations_[node] < wire::own_keys_max)
     return Management::post("SpNodeRotateKey/" + std::to_string(node), "{}");
-  api::Json json;
-  json.begin_object().put_boolean("dataEncrypted", !map.cluster.data_encrypted);
-  return Management::post("SpSecuritySet", json.end_object().take());
+  return call_of(api::SpSecuritySet{{.data_encrypted = !map.cluster.data_encrypted}});
 }
 
 std::string KeyAdmin::waits_for() const {

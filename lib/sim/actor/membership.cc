@@ -2,7 +2,11 @@
 
 #include <algorithm>
 
+#include "api/calls/disks.h"
+#include "api/calls/nodes.h"
+#include "api/calls/targets.h"
 #include "platform/base/client_id.h"
+#include "sim/actor/actions.h"
 
 namespace sp::sim {
 
@@ -30,21 +34,8 @@ bool is_needed(const map::Map& map, DiskId disk) {
   });
 }
 
-Management::Call group_call(const char* member, const std::vector<DiskId>& disks) {
-  api::Json json;
-  json.begin_object().put_numbers(member, disks).end_object();
-  return Management::post(std::string("PlacementGroupUpdate/") + group_name, json.take());
-}
-
 Management::Call add_call(const map::Node& node) {
-  api::Json json;
-  json.begin_object().put_number("id", node.id).put("name", node.name);
-  json.put("address", node.address).put_boolean("voting", node.voting).end_object();
-  return Management::post("SpNodeAdd", json.take());
-}
-
-Management::Call remove_call(NodeId node) {
-  return Management::post("SpNodeRemove/" + std::to_string(node), "{}");
+  return call_of(api::SpNodeAdd{node.id, node.name, node.address, "", node.voting});
 }
 
 bool lacks_space(const Management::Answer& answer) {
@@ -83,8 +74,7 @@ void Membership::leave(Cluster::Node& node, bool forget, bool hasty) {
 }
 
 void Membership::set_voting(NodeId node, bool voting) {
-  cluster_.administrate(Management::post("SpNodeSetVoting/" + std::to_string(node),
-                                         voting ? R"({"voting":true})" : R"({"voting":false})"));
+  cluster_.administrate(call_of(api::SpNodeSetVoting{std::to_string(node), voting}));
 }
 
 void Membership::upgrade(Cluster::Node& node, bool beacon_only) {
@@ -111,9 +101,7 @@ bool Membership::any_older() const {
 }
 
 void Membership::raise_level() {
-  cluster_.administrate(
-      Management::post("SpFeatureLevelRaise",
-                       R"({"level":)" + std::to_string(Versions().feature_level_newest) + "}"));
+  cluster_.administrate(call_of(api::SpFeatureLevelRaise{Versions().feature_level_newest}));
 }
 
 bool Membership::may_ask(Change& change) {
@@ -129,7 +117,8 @@ void Membership::ask(Change& change, Management::Call call) {
 
 void Membership::remove(Cluster::Node& node, Change& change) {
   ++change.removals_open;
-  cluster_.administrate(remove_call(node.id), [&change](const Management::Answer& answer) {
+  const api::SpNodeRemove request{std::to_string(node.id)};
+  cluster_.administrate(call_of(request), [&change](const Management::Answer& answer) {
     --change.removals_open;
     if (answer.kind == Management::Answer::Kind::unknown) ++change.removals_unknown;
   });
@@ -176,7 +165,8 @@ void Membership::go_on_joining(Cluster::Node& node, Change& change, const map::M
       if (placed(map).count(disk) == 0) disks.push_back(disk);
     }
   }
-  if (!disks.empty()) return ask(change, group_call("addDisks", disks));
+  if (!disks.empty())
+    return ask(change, call_of(api::PlacementGroupUpdate{.group = group_name, .add = disks}));
   cluster_.note("node " + std::to_string(node.id) + " has joined");
   change.stage = Stage::inside;
 }
@@ -201,8 +191,7 @@ void Membership::go_on_leaving(Cluster::Node& node, Change& change, const map::M
   if (std::exchange(change.hasty, false) && holds_its_disks(node, map)) return remove(node, change);
   for (const auto& [address, portal] : map.portals)
     if (portal.home != 0 && service_of_client(portal.home).node == node.id)
-      return ask(change,
-                 Management::post("SpTargetPortalDelete", R"({"address":")" + address + R"("})"));
+      return ask(change, call_of(api::SpTargetPortalDelete{address}));
   std::vector<DiskId> disks;
   if (node.server) {
     const std::set<DiskId> held = held_by(node, map);
@@ -216,8 +205,9 @@ void Membership::go_on_leaving(Cluster::Node& node, Change& change, const map::M
     }
     if (!disks.empty()) {
       if (!may_ask(change)) return;
+      const api::PlacementGroupUpdate request{.group = group_name, .remove = disks};
       return cluster_.administrate(
-          group_call("rmDisks", disks), [&node, &change](const Management::Answer& answer) {
+          call_of(request), [&node, &change](const Management::Answer& answer) {
             // The other disks are too full for its data: it stays.
             if (lacks_space(answer) && change.stage == Stage::leaving && !node.server->retired)
               change.stage = Stage::joining;
@@ -249,7 +239,7 @@ bool Membership::forget_disks(const Cluster::Node& leaving, Change& change, cons
     const auto row = map.disks.find(disk);
     if (row == map.disks.end() || map.disk_serves(disk)) continue;
     if (!change.forget && row->second.server.node == leaving.id) continue;
-    ask(change, Management::post("DiskForget/" + std::to_string(disk), "{}"));
+    ask(change, call_of(api::DiskForget{std::to_string(disk)}));
     return false;
   }
   return true;

@@ -9,35 +9,20 @@
 #pragma once
 #include <cstdint>
 #include <memory>
-#include <string>
 
 #include "sim/actor/actor.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
-class Photographer final : public Actor {
- public:
-  struct Options {
-    uint32_t count = 0;  // at work at a time
-    io::Duration pause_mean = std::chrono::seconds(1);
-    uint32_t kept = 0;  // by each; mostly the oldest goes
-    uint64_t seed = 0;
-  };
-  Photographer(Cluster& cluster, Options options);
-  ~Photographer() override;
-
-  void start() override;
-  // They finish what they are about; then nothing of theirs is left. `cleared` says when.
-  void clear() override;
-  bool cleared() const override;
-  std::string waits_for() const override;
-  std::string check() override;
-  uint64_t taken() const;  // snapshots, so far
-
- private:
-  class Lane;
-  std::vector<std::unique_ptr<Lane>> lanes_;
+struct PhotographerOptions {
+  io::Duration pause_mean = std::chrono::seconds(1);
+  uint32_t kept = 0;  // snapshots in rotation; mostly the oldest goes
+  uint64_t seed = 0;
 };
+// Each one in a cluster has its own `number`, from 0. After clear() it finishes its round, and
+// deletes all that it has created.
+std::unique_ptr<Actor> make_photographer(Cluster& cluster, const PhotographerOptions& options,
+                                         uint32_t number);
 
 }  // namespace sp::sim

@@ -3,25 +3,21 @@
 #include <algorithm>
 #include <vector>
 
-#include "api/value.h"
+#include "api/calls/disks.h"
+#include "api/calls/nodes.h"
 #include "cluster/map/group_placement.h"
+#include "sim/actor/actions.h"
 
 namespace sp::sim {
 
 namespace {
-
-std::string numbers_text(const std::vector<DiskId>& disks) {
-  std::string text;
-  for (const DiskId disk : disks) text += (text.empty() ? "" : ",") + std::to_string(disk);
-  return "[" + text + "]";
-}
 
 // Some sets, each with another disk in the place of one that it has: half of what is drawn would
 // put two copies on one node, or on one disk, and is refused with all that goes with it.
 void move_sets(Cluster& cluster, const map::Map& map, io::Random& random) {
   std::vector<DiskId> disks;
   for (const auto& [id, disk] : map.disks) disks.push_back(id);
-  std::string sets;
+  std::vector<api::PlannedSet> sets;
   for (const auto& [id, set] : map.sets) {
     if (disks.empty() || random.below(4) != 0) continue;
     std::vector<DiskId> after = set.target;
@@ -30,11 +26,10 @@ void move_sets(Cluster& cluster, const map::Map& map, io::Random& random) {
     const bool good = group != map.groups.end() &&
                       map::check_target(map, group->second, set.target, after).empty();
     if (!good && random.below(16) != 0) continue;
-    sets += (sets.empty() ? "" : ",") + (R"({"group":)" + std::to_string(id.group)) + R"(,"set":)" +
-            std::to_string(id.index) + R"(,"before":)" + numbers_text(set.target) + R"(,"after":)" +
-            numbers_text(after) + "}";
+    sets.push_back({id.group, id.index, set.target, after});
   }
-  cluster.administrate(Management::post("SpBalanceApply", R"({"sets":[)" + sets + "]}"));
+  // Without sets, the service makes the plan.
+  cluster.administrate(call_of(sets.empty() ? api::SpBalanceApply() : api::SpBalanceApply{sets}));
 }
 
 }  // namespace
@@ -57,10 +52,9 @@ void plan_work(Cluster& cluster, io::Random& random) {
   if (draw < 4) return call("DiskSoftEjectPause/", drained);
   if (draw < 6) return call("DiskSoftEjectCancel/", drained);
   if (draw < 8) return move_sets(cluster, *map, random);
-  if (draw < 9) return cluster.administrate(Management::post("SpBalanceCancel", "{}"));
-  const uint64_t node = 1 + random.below(cluster.nodes.size());
-  cluster.administrate(Management::post("MaintenanceSet",
-                                        R"({"duration":2,"nodeId":)" + std::to_string(node) + "}"));
+  if (draw < 9) return cluster.administrate(call_of(api::SpBalanceCancel{}));
+  const auto node = static_cast<NodeId>(1 + random.below(cluster.nodes.size()));
+  cluster.administrate(call_of(api::MaintenanceSet{.node = node, .duration_s = 2}));
 }
 
 bool has_planned_work(const map::Map& map) {
@@ -72,7 +66,7 @@ bool has_planned_work(const map::Map& map) {
 void end_planned_work(Cluster& cluster, const map::Map& map) {
   const auto cancel = [&cluster](int64_t disk) {
     cluster.administrate(
-        Management::post("DiskSoftEjectCancel/" + std::to_string(disk), R"({"force":true})"));
+        call_of(api::DiskSoftEjectCancel{.disk = std::to_string(disk), .force = true}));
   };
   bool has_healed = false;
   for (const auto& [id, care] : map.disk_care) {

@@ -7,28 +7,13 @@
 #pragma once
 #include <cstdint>
 #include <memory>
-#include <string>
 
 #include "sim/actor/actor.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
 
-class Relocator final : public Actor {
- public:
-  // `count` moves at a time, `pause_mean` after the end of one.
-  Relocator(Cluster& cluster, uint32_t count, io::Duration pause_mean);
-  ~Relocator() override;
-
-  void start() override;
-  // What moves stays where it is then. `cleared` says when nothing moves any more.
-  void clear() override;
-  bool cleared() const override;
-  std::string waits_for() const override;
-
- private:
-  class Impl;
-  std::shared_ptr<Impl> impl_;
-};
+// `count` moves at a time, `pause_mean` after the end of one. clear() cancels all moves.
+std::unique_ptr<Actor> make_relocator(Cluster& cluster, uint32_t count, io::Duration pause_mean);
 
 }  // namespace sp::sim

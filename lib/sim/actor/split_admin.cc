@@ -1,8 +1,10 @@
 #include "sim/actor/split_admin.h"
 
+#include "api/calls/templates.h"
 #include "cluster/map/band_rules.h"
 #include "cluster/map/split_rules.h"
 #include "platform/base/checksum.h"
+#include "sim/actor/actions.h"
 
 namespace sp::sim {
 
@@ -32,9 +34,7 @@ void SplitAdmin::act() {
   for (const auto& [id, group] : map->groups) {
     const uint32_t first = group.first_set_count != 0 ? group.first_set_count : group.set_count;
     if (first > cluster_.setup.sets) continue;  // it has many, and no volume that is checked
-    api::Json json;
-    json.begin_object().put_number("diskSets", first << done_).end_object();
-    const auto call = Management::post("SpTemplateSplit/" + group.template_name, json.take());
+    const auto call = call_of(api::SpTemplateSplit{group.template_name, first << done_});
     cluster_.note("split: " + call.path + " " + call.json);
     ++open_;
     cluster_.administrate(call, [this](const Management::Answer& answer) {

@@ -61,10 +61,7 @@ Cluster::~Cluster() {
     process.attempt.reset();
     process.attached.reset();
   }
-  for (auto& process : management.processes()) {
-    process.mover.reset();
-    process.service.reset();
-  }
+  for (auto& process : management.processes()) process.service.reset();
   for (auto& node : nodes) {
     if (node.server) {
       node.server->server.reset();

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "api/errors.h"
-#include "cluster/map/target_rules.h"
 #include "platform/base/checksum.h"
 #include "platform/base/limits.h"
 
@@ -18,7 +17,7 @@ using std::chrono::seconds;
 namespace {
 
 constexpr const char* token = "simulated";
-constexpr uint8_t mover_instance_first = 50;  // clients of movers, behind all others of the node
+constexpr uint8_t mover_instance = 50;  // the client of the mover, after all others of the node
 constexpr const char* not_reached = "notReached";
 constexpr const char* no_answer = "noAnswer";
 constexpr auto loss_noticed = seconds(2);
@@ -85,21 +84,15 @@ void Management::start(Process& process) {
   process.up = true;
   member::Options member = options_(process.node);
   member.self.start_id = random_.number() | 1;
-  process.service = std::make_unique<api::MgmtService>(
-      process.host->host(), member, token, keep_deleted_, api::SeriesPlaces(),
-      api::Access{.links = make_links ? make_links(process) : nullptr});
-  process.mover = std::make_unique<replicate::Mover>(
-      process.host->host(), *process.service, member,
-      [next = mover_instance_first]() mutable -> Result<uint8_t> {
-        if (next == map::target_instance(map::Protocol::iscsi, 1)) ++next;
-        return next++;
-      });
+  process.service = std::make_unique<mgmt::MgmtService>(
+      process.host->host(), member, token, keep_deleted_, mgmt::SeriesPlaces(),
+      mgmt::Access{.links = make_links ? make_links(process) : nullptr},
+      [] { return mover_instance; });
 }
 
 void Management::end(Process& process, io::SimHost::Death death) {
   if (!std::exchange(process.up, false)) return;
   process.host->kill(death);
-  process.mover.reset();
   process.service.reset();
   for (const auto& weak : in_service_)
     if (const auto request = weak.lock(); request && &processes_[request->process] == &process)

@@ -13,8 +13,7 @@
 #include <vector>
 
 #include "api/value.h"
-#include "mgmt/jobs/mover.h"
-#include "mgmt/mgmt_service.h"
+#include "mgmt/service/mgmt_service.h"
 #include "platform/base/limits.h"
 #include "platform/io/sim/world.h"
 
@@ -28,8 +27,7 @@ class Management {
   struct Process {
     NodeId node = 0;
     io::SimHost* host = nullptr;
-    std::unique_ptr<api::MgmtService> service;
-    std::unique_ptr<replicate::Mover> mover;
+    std::unique_ptr<mgmt::MgmtService> service;
     bool up = false;
   };
   struct Call {
@@ -62,7 +60,7 @@ class Management {
              uint32_t place = 0);
 
   // For each process that starts. Null: its cluster cannot be in a system.
-  std::function<std::shared_ptr<api::MemberLinks>(Process& process)> make_links;
+  std::function<std::shared_ptr<mgmt::MemberLinks>(Process& process)> make_links;
 
   void add(NodeId node, const std::string& ip);
   size_t count() const { return processes_.size(); }

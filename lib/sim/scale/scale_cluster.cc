@@ -64,10 +64,7 @@ ScaleCluster::ScaleCluster(uint64_t seed, const ScaleShape& given)
 }
 
 ScaleCluster::~ScaleCluster() {
-  for (auto& process : management.processes()) {
-    process.mover.reset();
-    process.service.reset();
-  }
+  for (auto& process : management.processes()) process.service.reset();
 }
 
 member::Options ScaleCluster::member_options(ServiceId service) {

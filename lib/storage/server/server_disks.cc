@@ -130,7 +130,7 @@ void ServerImpl::opened(const std::string& path, Result<OpenedDisk> opened) {
   if (!opened.ok()) {
     if (strangers_[path].why != opened.error().message())
       host_.log.error("disk cannot be opened", {{"path", path}, {"why", opened.error().message()}});
-    // Which disk it is only its path tells (mgmt/down_reasons.h).
+    // Which disk it is only its path tells (mgmt/planning/down_reasons.h).
     strangers_[path] = {wire::StrangerKind::unknown, 0, 0, path, opened.error().message()};
   } else if (opened->cluster != options_.self.cluster) {
     refuse_disk(of_other_cluster(identity_of(path, *opened), opened->cluster));

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <set>
 
+#include "api/calls/security.h"
 #include "audit/files_linux.h"
 #include "audit/moment.h"
 #include "tools/cli/api_access.h"
@@ -66,13 +67,17 @@ Status check_present(const Source& source) {
 
 Result<audit::Page> page_from(const Source& source, const audit::Query& query) {
   if (!source.service) return audit::read_page(source.name, query);
-  api::Json json;
-  json.begin_object().key("sinceMs").number(query.since_ms).key("untilMs").number(query.until_ms);
-  json.put("token", query.token).put("tenant", query.tenant).put("volume", query.volume);
-  json.put("call", query.call).put_boolean("refused", query.refused).put("cursor", query.cursor);
-  json.put_number("limit", query.limit).put_boolean("raw", !query.is_folded).end_object();
-  SP_TRY(const api::Value data,
-         api::Client(*source.service).get("SpAudit?json=" + api::path_part(json.take())));
+  const api::SpAudit request{.since_ms = query.since_ms,
+                             .until_ms = query.until_ms,
+                             .token = query.token,
+                             .tenant = query.tenant,
+                             .volume = query.volume,
+                             .call_name = query.call,
+                             .refused = query.refused,
+                             .limit = query.limit,
+                             .cursor = query.cursor,
+                             .raw = !query.is_folded};
+  SP_TRY(const api::Value data, api::Client(*source.service).call(request));
   audit::Page page;
   for (const api::Value& record : data["records"].elements())
     page.records.push_back(audit::record_of(record));
@@ -156,11 +161,7 @@ Result<api::Value> verdicts_from(const Source& source, const std::vector<std::st
     return api::parse_json(audit::to_json(verdicts));
   }
   SP_CHECK(check_present(source));
-  api::Json json;
-  json.begin_object().key("expect").begin_array();
-  for (const std::string& hash : expected) json.text(hash);
-  json.end_array().end_object();
-  return api::Client(*source.service).get("SpAuditVerify?json=" + api::path_part(json.take()));
+  return api::Client(*source.service).call(api::SpAuditVerify{expected});
 }
 
 Status take_moment(const char* option, const std::string& text, int64_t& into_ms) {

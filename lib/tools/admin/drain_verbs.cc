@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/calls/disks.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
 #include "tools/cli/background_work.h"
@@ -17,14 +18,14 @@ constexpr char columns[] =
 
 int drain(Remote& remote, const DrainValues& v) {
   if (v.disk.empty()) return remote.list("SpDisksDraining", columns);
-  const char* const call = v.pause    ? "DiskSoftEjectPause/"
-                           : v.cancel ? "DiskSoftEjectCancel/"
-                                      : "DiskSoftEject/";
-  const char* const done = v.pause    ? "disk {} keeps what has not left it"
-                           : v.cancel ? "disk {} is in use again"
-                                      : "disk {} is being drained; see sp-disk drain";
-  return remote.change(call + api::path_part(v.disk), v.force ? R"({"force":true})" : "{}",
-                       fmt::format(fmt::runtime(done), v.disk));
+  if (v.pause)
+    return remote.change(plain_post("DiskSoftEjectPause", v.disk),
+                         fmt::format("disk {} keeps what has not left it", v.disk));
+  if (v.cancel)
+    return remote.change(api::DiskSoftEjectCancel{v.disk, v.force},
+                         fmt::format("disk {} is in use again", v.disk));
+  return remote.change(api::DiskSoftEject{v.disk, v.force},
+                       fmt::format("disk {} is being drained; see sp-disk drain", v.disk));
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "api/calls/templates.h"
 #include "tools/cli/remote.h"
 
 namespace sp::cli {
@@ -18,15 +19,13 @@ struct ErasureOptions {
   void add(Options& verb);
   bool any() const { return !scheme.empty() || after.count() >= 0 || rate; }
 
-  // `policy`: the JSON of VolumeTemplateCreate or VolumeTemplateUpdate. They return the exit code.
+  // These return the exit code.
   // A template that was made here goes again when its scheme is refused.
-  int create(Remote& remote, const std::string& name, const std::string& policy,
-             bool exist_ok) const;
-  int update(Remote& remote, const std::string& name, const std::string& new_name,
-             const std::string& policy) const;
+  int create(Remote& remote, const api::VolumeTemplateCreate& request, bool exist_ok) const;
+  int update(Remote& remote, const api::VolumeTemplateUpdate& request) const;
 
  private:
-  std::string json() const;
+  AnyCall coding(const std::string& name) const;
 };
 
 }  // namespace sp::cli

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/calls/disks.h"
 #include "platform/base/units.h"
 #include "tools/cli/exit_code.h"
 
@@ -55,13 +56,11 @@ int show_healing(Remote& remote) {
 int show_or_set_healing(Remote& remote, const HealingValues& v) {
   const bool has_after = v.after.count() >= 0;
   if (v.heal.empty() && v.split.empty() && !has_after && !v.move_rate) return show_healing(remote);
-  api::Json json;
-  json.begin_object();
-  if (!v.heal.empty()) json.put_boolean("healing", v.heal == "on");
-  if (!v.split.empty()) json.put_boolean("splitting", v.split == "on");
-  if (has_after) json.put_number("afterSeconds", static_cast<uint64_t>(v.after.count() / 1000));
-  if (v.move_rate) json.put_number("moveRate", *v.move_rate);
-  return remote.change("SpHealingSet", json.end_object().take(), "the settings are changed");
+  api::SpHealingSet request{.move_rate = v.move_rate};
+  if (!v.heal.empty()) request.healing = v.heal == "on";
+  if (!v.split.empty()) request.splitting = v.split == "on";
+  if (has_after) request.after_s = std::min<int64_t>(v.after.count() / 1000, UINT32_MAX);
+  return remote.change(request, "the settings are changed");
 }
 
 }  // namespace

@@ -24,16 +24,12 @@ std::string call_on_host(const char* call, const HostValues& values) {
 }
 
 Status add_client_host(Remote& remote, const HostValues& values) {
-  api::Json json;
-  json.begin_object().put("name", values.host);
-  if (values.number) json.put_number("id", *values.number);
-  return print_new_ticket(remote, "SpHostAdd", json, values.valid_for);
+  const auto id = static_cast<NodeId>(values.number.value_or(0));
+  return print_new_ticket(remote, api::SpHostAdd{.name = values.host, .id = id}, values.valid_for);
 }
 
 Status invite_client_host(Remote& remote, const HostValues& values) {
-  api::Json json;
-  return print_new_ticket(remote, call_on_host("SpHostInvite", values), json.begin_object(),
-                          values.valid_for);
+  return print_new_ticket(remote, api::SpHostInvite{values.host}, values.valid_for);
 }
 
 Status check_may_join(const Remote& remote, const Config& config, const Ticket& ticket,
@@ -73,7 +69,7 @@ Result<api::Value> join_as_host(Remote& remote, const HostValues& values) {
 }
 
 Result<api::Value> rotate_host_key(Remote& remote, const HostValues& values) {
-  SP_CHECK(checked(remote.post(call_on_host("SpHostRotateKey", values), "{}")));
+  SP_CHECK(remote.send(plain_post("SpHostRotateKey", values.host)));
   const auto deadline = std::chrono::steady_clock::now() + remote.timeout;
   while (std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(host_key_poll_interval);
@@ -105,9 +101,7 @@ int remove_client_host(Remote& remote, const HostValues& values) {
         row, fmt::format("host {} would be removed, with {} attachments{}", values.host, attached,
                          uses_others ? " here and all those in other members" : ""));
   }
-  api::Json json;
-  return remote.change(call_on_host("SpHostRemove", values),
-                       json.begin_object().put_boolean("force", values.force).end_object().take(),
+  return remote.change(api::SpHostRemove{values.host, values.force},
                        fmt::format("host {} removed", values.host));
 }
 

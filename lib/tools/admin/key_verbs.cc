@@ -32,13 +32,6 @@ std::vector<std::string> role_words(const KeyValues& values) {
   return words;
 }
 
-api::Json& put_roles(api::Json& json, const KeyValues& values) {
-  if (values.roles.empty()) return json;
-  json.key("roles").begin_array();
-  for (const std::string& word : role_words(values)) json.text(word);
-  return json.end_array();
-}
-
 Status print_own_key(Remote& remote) {
   SP_TRY(const Config config, remote.config());
   SP_TRY(const NodeConfig node, remote.own(config));
@@ -64,7 +57,7 @@ Result<api::Value> rotate_keys(Remote& remote, const KeyValues& values) {
   }
   std::set<int64_t> pending;
   for (const std::string& node : nodes) {
-    SP_TRY(const api::Value answer, remote.post("SpNodeRotateKey/" + api::path_part(node), "{}"));
+    SP_TRY(const api::Value answer, remote.send(plain_post("SpNodeRotateKey", node)));
     pending.insert(answer["id"].integer_or_zero());
   }
   const auto deadline = std::chrono::steady_clock::now() + remote.timeout;
@@ -83,10 +76,8 @@ Result<api::Value> rotate_keys(Remote& remote, const KeyValues& values) {
 }
 
 int revoke_node(Remote& remote, const KeyValues& values) {
-  api::Json json;
-  json.begin_object().put_boolean("force", values.force);
-  json.put_boolean("dryRun", values.confirmation.dry_run).end_object();
-  const auto answer = remote.post("SpNodeRevoke/" + api::path_part(values.node), json.take());
+  const auto answer = remote.send(api::SpNodeRevoke{
+      .node = values.node, .force = values.force, .dry_run = values.confirmation.dry_run});
   if (answer.ok() && !(*answer)["nodeKeysRequired"].boolean_or_false())
     fmt::print(stderr,
                "sp-node: with the cluster key, that host can still pose as another node. "
@@ -96,9 +87,9 @@ int revoke_node(Remote& remote, const KeyValues& values) {
 }
 
 Status invite_node(Remote& remote, const KeyValues& values) {
-  api::Json json;
-  return print_new_ticket(remote, "SpNodeInvite/" + api::path_part(values.node),
-                          put_roles(json.begin_object(), values), values.valid_for);
+  api::SpNodeInvite request{values.node};
+  if (!values.roles.empty()) request.roles = role_words(values);
+  return print_new_ticket(remote, request, values.valid_for);
 }
 
 Result<api::Value> join_cluster(Remote& remote, const KeyValues& values) {
@@ -139,9 +130,7 @@ void add_key_verbs(Options& options, Remote& remote, KeyValues& values) {
       .arguments("ROLE", values.roles, "voter, server, mgmt, target, client or all.")
       .check(check_roles)
       .run([&] {
-        api::Json json;
-        return remote.change("SpNodeSetRoles/" + api::path_part(values.node),
-                             put_roles(json.begin_object(), values).end_object().take(),
+        return remote.change(api::SpNodeSetRoles{values.node, role_words(values)},
                              fmt::format("the roles of node {} are set", values.node));
       });
 

@@ -6,13 +6,11 @@
 
 namespace sp::cli {
 
-void put_comma_list(api::Json& json, const char* key, const std::string& text) {
-  if (text.empty()) return;
+std::optional<std::vector<std::string>> parse_comma_list(const std::string& text) {
+  if (text.empty()) return std::nullopt;
   std::string spaced = text == "none" ? "" : text;
   std::ranges::replace(spaced, ',', ' ');
-  json.key(key).begin_array();
-  for (const std::string& word : map::listed_words(spaced)) json.text(word);
-  json.end_array();
+  return map::listed_words(spaced);
 }
 
 std::string comma_list_text(const api::Value& value) {

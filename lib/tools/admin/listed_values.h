@@ -8,7 +8,7 @@
 namespace sp::cli {
 
 // Nothing for an empty text. "none" is the empty list.
-void put_comma_list(api::Json& json, const char* key, const std::string& text);
+std::optional<std::vector<std::string>> parse_comma_list(const std::string& text);
 // Of a list, or of a word that stands for one. "-" for an empty list.
 std::string comma_list_text(const api::Value& value);
 

@@ -5,6 +5,7 @@
 #include <set>
 #include <thread>
 
+#include "api/calls/nodes.h"
 #include "api/findings.h"
 #include "platform/base/units.h"
 #include "tools/admin/network_verbs.h"
@@ -121,10 +122,8 @@ void warn_of_fixed_addresses(Remote& remote, uint64_t network) {
 
 int drain_network(Remote& remote, const NetworkValues& values) {
   const uint64_t network = *parse_number(values.network, limits::networks_max);
-  api::Json json;
-  json.begin_object().put_number("network", network).put_boolean("end", values.end).end_object();
   const int code = remote.change(
-      "SpNetworkDrain", json.take(),
+      api::SpNetworkDrain{static_cast<uint32_t>(network), values.end},
       fmt::format("network {} is {}", network, values.end ? "not drained" : "drained"));
   if (code != exit_done || values.end) return code;
   if (may_have_hosts_or_guests(remote)) warn_of_unchecked_ways(network);
@@ -172,7 +171,7 @@ int reload_addresses(Remote& remote) {
   if (!config.ok()) return remote.failed(config.error());
   // The active management service listens at its new address only afterwards.
   remote.use_socket_if_unreachable("SpNetworksList");
-  const auto begun = remote.post("SpNodesReload", "{}");
+  const auto begun = remote.send(plain_post("SpNodesReload"));
   if (!begun.ok()) return remote.failed(begun.error());
   const auto nodes = await_reload(remote, (*begun)["reloads"].integer_or_zero());
   if (!nodes.ok()) return remote.failed(nodes.error());

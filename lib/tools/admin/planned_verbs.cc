@@ -4,6 +4,7 @@
 
 #include <cstdio>
 
+#include "api/calls/nodes.h"
 #include "tools/cli/exit_code.h"
 
 namespace sp::cli {
@@ -28,29 +29,27 @@ int check_stop(Remote& remote, const PlannedValues& v) {
 }
 
 // The number of the node, which may be given by name.
-Result<int64_t> number_of(Remote& remote, const std::string& node) {
+Result<NodeId> number_of(Remote& remote, const std::string& node) {
   const auto nodes = remote.get("SpNodesList");
   if (!nodes.ok()) return nodes.error();
   for (const auto& [id, row] : nodes->members())
     if ((id == node || row["name"].text_or_empty() == node) &&
         row["status"].text_or_empty() != "removed")
-      return row["id"].integer_or_zero();
+      return static_cast<NodeId>(row["id"].integer_or_zero());
   return Error(Code::not_found, "node '" + node + "' does not belong to the cluster");
 }
 
 int maintain(Remote& remote, const PlannedValues& v) {
   const auto id = number_of(remote, v.node);
   if (!id.ok()) return remote.failed(id.error());
-  api::Json json;
-  json.begin_object().key("nodeId").number(*id);
   if (v.end)
-    return remote.change("MaintenanceComplete", json.end_object().take(),
+    return remote.change(api::MaintenanceComplete{*id},
                          fmt::format("maintenance of node {} is over", *id));
   const auto seconds = std::chrono::ceil<std::chrono::seconds>(v.time).count();
-  json.key("duration").number(seconds).put("description", v.description);
-  if (v.force) json.put_boolean("force", true);
-  return remote.change("MaintenanceSet", json.end_object().take(),
-                       fmt::format("node {} is in maintenance", *id));
+  return remote.change(
+      api::MaintenanceSet{
+          .node = *id, .duration_s = seconds, .force = v.force, .description = v.description},
+      fmt::format("node {} is in maintenance", *id));
 }
 
 }  // namespace

@@ -224,13 +224,13 @@ class Drain {
 
   Result<api::Value> ask(const std::string& id, bool is_snapshot, const std::string& to,
                          bool dry_run) {
-    api::Json json;
-    json.begin_object().put(is_snapshot ? "cluster" : "to", to);
-    if (is_snapshot) json.put("onAttached", "export").put_boolean("withRemains", true);
-    if (dry_run) json.put_boolean("dryRun", true);
-    values_.accepted.put(json);
-    return remote_.post((is_snapshot ? "SnapshotMoveToRemote/~" : "SpVolumeMove/~") + id,
-                        json.end_object().take());
+    api::MemberMoveOptions options = values_.accepted;
+    options.dry_run = dry_run;
+    if (!is_snapshot)
+      return remote_.call(api::SpVolumeMove{.volume = "~" + id, .to = to, .options = options});
+    return remote_.call(api::SnapshotMoveToRemote{
+        .move = {.name = "~" + id, .cluster = to, .on_attached = "export", .options = options},
+        .with_remains = true});
   }
 
   static bool may_pass(const Error& error) {

@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "api/calls/system.h"
 #include "cluster/map/global_id.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/text_file.h"
@@ -23,7 +24,7 @@ constexpr char member_columns[] =
     "boolean";
 
 // `what`: "a card", for errors.
-Result<std::string> read_document(const std::string& path, const char* what) {
+Result<api::Value> read_document(const std::string& path, const char* what) {
   const bool is_input = path == "-";
   std::FILE* const file = is_input ? stdin : std::fopen(path.c_str(), "re");
   if (file == nullptr)
@@ -31,8 +32,8 @@ Result<std::string> read_document(const std::string& path, const char* what) {
   std::string bytes(limits::api_json_bytes_max, '\0');
   bytes.resize(std::fread(bytes.data(), 1, bytes.size(), file));
   if (!is_input) std::fclose(file);
-  const auto json = api::parse_json(text_of(bytes));
-  if (json.ok() && json->object() != nullptr) return api::to_json(*json);
+  auto json = api::parse_json(text_of(bytes));
+  if (json.ok() && json->object() != nullptr) return json;
   return Error(Code::invalid,
                fmt::format("{} {} {}", is_input ? "standard input" : path,
                            bytes.empty() ? "is empty. Give" : "does not hold", what));
@@ -102,14 +103,10 @@ int add_member(Remote& remote, const SystemValues& values) {
   const auto system = remote.get("SpSystem");
   if (!system.ok()) return remote.failed(system.error());
   // A member that is unreachable because its keys have changed may be the recorder itself.
-  const api::Value fields = *api::parse_json(*card);
-  const bool is_renewal = fields["membership"].text_or_empty() != std::string(16, '0');
-  if (!is_renewal && !is_unreachable_member(*system, fields))
+  const bool is_renewal = (*card)["membership"].text_or_empty() != std::string(16, '0');
+  if (!is_renewal && !is_unreachable_member(*system, *card))
     remote.set_member((*system)["recorder"].text_or_empty());
-  api::Json json;
-  json.begin_object().key("card").raw(*card).put_boolean("dryRun", values.dry_run);
-  if (!values.as.empty()) json.put("as", values.as);
-  const auto data = remote.post("SpSystemAdd", json.end_object().take());
+  const auto data = remote.call(api::SpSystemAdd{*card, if_given(values.as), values.dry_run});
   if (!data.ok() || values.dry_run) return tell_change(remote, data, true, "add member", "");
   fmt::print("{}\n", api::to_json((*data)["invitation"]));
   fmt::print(stderr, "{} member '{}'\n",
@@ -121,12 +118,9 @@ int add_member(Remote& remote, const SystemValues& values) {
 int join_system(Remote& remote, const SystemValues& values) {
   const auto invitation = read_document(values.file, "the output of 'sp-system add'");
   if (!invitation.ok()) return remote.failed(invitation.error());
-  api::Json json;
-  json.begin_object().key("invitation").raw(*invitation).put_boolean("dryRun", values.dry_run);
-  const auto data = remote.post("SpSystemJoin", json.end_object().take());
+  const auto data = remote.call(api::SpSystemJoin{*invitation, values.dry_run});
   std::vector<std::string> others;
-  const auto list = api::parse_json(*invitation);
-  for (const api::Value& member : (*list)["members"].elements()) {
+  for (const api::Value& member : (*invitation)["members"].elements()) {
     const std::string name = member["name"].text_or_empty();
     if (data.ok() && member["state"].text_or_empty() == "active" &&
         name != (*data)["name"].text_or_empty())
@@ -138,23 +132,21 @@ int join_system(Remote& remote, const SystemValues& values) {
 }
 
 int leave_system(Remote& remote, const SystemValues& values) {
-  const auto data = remote.post("SpSystemLeave/" + api::path_part(values.name),
-                                fmt::format(R"({{"dryRun":{}}})", values.dry_run));
+  const auto data = remote.call(api::SpSystemLeave{values.name, values.dry_run});
   return tell_change(remote, data, values.dry_run, "remove member", "removed member");
 }
 
 int shadowed_names(Remote& remote, const SystemValues& values) {
   if (values.name.empty())
     return remote.list("SpSystemNames", "name NAME, here HERE boolean, alsoIn ALSO_IN");
-  return remote.change("SpSystemNameClear/" + api::path_part(values.name), "{}",
+  return remote.change(plain_post("SpSystemNameClear", values.name),
                        fmt::format("cleared '{}'", values.name));
 }
 
 int forget_member(Remote& remote, const SystemValues& values) {
   const bool dry_run = values.confirmation.dry_run;
-  const auto data =
-      remote.post("SpSystemForget/" + api::path_part(values.name),
-                  fmt::format(R"({{"dryRun":{},"force":{}}})", dry_run, values.force));
+  const auto data = remote.call(
+      api::SpSystemForget{.member = values.name, .force = values.force, .dry_run = dry_run});
   return tell_change(remote, data, dry_run, "forget member", "forgot member");
 }
 

@@ -11,7 +11,7 @@ struct SystemValues {
   std::string file, name, as, to;
   bool dry_run = false, force = false;
   Confirmation confirmation;
-  MoveOptions accepted;
+  api::MemberMoveOptions accepted;
 };
 
 int list_members(Remote& remote);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/calls/tenants.h"
 #include "platform/base/units.h"
 #include "tools/admin/listed_values.h"
 #include "tools/cli/exit_code.h"
@@ -10,41 +11,47 @@ namespace sp::cli {
 
 namespace {
 
-Status put_bound(api::Json& json, const char* key, const std::string& text,
-                 const Result<uint64_t>& number) {
-  if (text.empty()) return {};
-  if (text != "none" && !number.ok()) return Error(number.error()).with("quota");
-  text == "none" ? json.put(key, "-") : json.put_number(key, *number);
-  return {};
+Result<api::Restriction<uint64_t>> parse_quota(const std::string& text, bool is_size = false) {
+  if (text.empty() || text == "none") return api::Restriction<uint64_t>{.is_lifted = !text.empty()};
+  const auto number = is_size ? parse_size(text) : parse_number(text, UINT32_MAX);
+  if (!number.ok()) return Error(number.error()).with("quota");
+  return api::Restriction<uint64_t>{*number};
 }
 
-void put_list_or_all(api::Json& json, const char* key, const std::string& text) {
-  if (text == "all")
-    json.put(key, text);
-  else
-    put_comma_list(json, key, text);
+api::Restriction<std::vector<std::string>> parse_allowed(const std::string& text) {
+  if (text == "all") return {.is_lifted = true};
+  return {parse_comma_list(text)};
 }
 
-Result<api::Value> post_tenant(Remote& remote, const std::string& call, api::Json& json,
-                               const TenantValues& values) {
-  SP_CHECK(put_bound(json, "maxBytes", values.max_size, parse_size(values.max_size)));
-  SP_CHECK(put_bound(json, "maxVolumes", values.max_volumes,
-                     parse_number(values.max_volumes, UINT32_MAX)));
-  SP_CHECK(put_bound(json, "maxSnapshots", values.max_snapshots,
-                     parse_number(values.max_snapshots, UINT32_MAX)));
-  if (!values.prefix.empty()) json.put("prefix", values.prefix == "none" ? "" : values.prefix);
-  if (!values.set_limits.empty()) json.put_boolean("maySetLimits", values.set_limits == "yes");
-  put_list_or_all(json, "templates", values.templates);
-  put_list_or_all(json, "policies", values.policies);
+api::Restriction<std::vector<NodeId>> parse_allowed_nodes(const std::string& text) {
+  const auto words = parse_allowed(text);
+  if (!words.value) return {.is_lifted = words.is_lifted};
+  std::vector<NodeId> nodes;
+  for (const std::string& word : *words.value) {
+    // The service refuses 0, and says which numbers it takes.
+    const auto number = parse_number(word, map::host_number_last);
+    nodes.push_back(static_cast<NodeId>(number.ok() ? *number : 0));
+  }
+  return {nodes};
+}
+
+Result<api::TenantSettings> tenant_settings(const TenantValues& values) {
+  api::TenantSettings settings{.templates = parse_allowed(values.templates),
+                               .policies = parse_allowed(values.policies),
+                               .hosts = parse_comma_list(values.hosts),
+                               .images = parse_comma_list(values.images),
+                               .nodes = parse_allowed_nodes(values.nodes)};
+  SP_TRY(settings.max_bytes, parse_quota(values.max_size, true));
+  SP_TRY(settings.max_volumes, parse_quota(values.max_volumes));
+  SP_TRY(settings.max_snapshots, parse_quota(values.max_snapshots));
+  if (!values.prefix.empty()) settings.prefix = values.prefix == "none" ? "" : values.prefix;
+  if (!values.set_limits.empty()) settings.may_set_limits = values.set_limits == "yes";
   if (!values.generation.empty()) {
     const auto number = parse_number(values.generation, UINT32_MAX);
     if (!number.ok()) return Error(number.error()).with("--generation");
-    json.put_number("generation", *number);
+    settings.generation = *number;
   }
-  put_list_or_all(json, "nodes", values.nodes);
-  put_comma_list(json, "hosts", values.hosts);
-  put_comma_list(json, "images", values.images);
-  return remote.post(call, json.end_object().take());
+  return settings;
 }
 
 Result<api::Value> find_tenant(Remote& remote, const std::string& name) {
@@ -114,37 +121,32 @@ int list_tenant_volumes(Remote& remote, const TenantValues& values) {
 }
 
 int create_tenant(Remote& remote, const TenantValues& values) {
-  api::Json json;
-  json.begin_object().put("name", values.name);
-  return remote.told(post_tenant(remote, "SpTenantCreate", json, values),
-                     fmt::format("tenant {} created", values.name));
+  const auto settings = tenant_settings(values);
+  if (!settings.ok()) return remote.failed(settings.error());
+  return remote.change(api::SpTenantCreate{values.name, *settings},
+                       fmt::format("tenant {} created", values.name));
 }
 
 int update_tenant(Remote& remote, const TenantValues& values) {
-  api::Json json;
-  const std::string call = "SpTenantUpdate/" + api::path_part(values.name);
-  return remote.told(post_tenant(remote, call, json.begin_object(), values),
-                     fmt::format("tenant {} updated", values.name));
+  const auto settings = tenant_settings(values);
+  if (!settings.ok()) return remote.failed(settings.error());
+  return remote.change(api::SpTenantUpdate{values.name, *settings},
+                       fmt::format("tenant {} updated", values.name));
 }
 
 int delete_tenant(Remote& remote, const TenantValues& values) {
   const std::string done = fmt::format("tenant {} deleted", values.name);
   if (values.confirmation.dry_run)
     return remote.told(find_tenant(remote, values.name), "would do: " + done);
-  return remote.change("SpTenantDelete/" + api::path_part(values.name),
-                       values.force ? R"({"force":true})" : "", done);
+  return remote.change(api::SpTenantDelete{values.name, values.force}, done);
 }
 
 int assign_volumes(Remote& remote, const TenantValues& values) {
   const std::string owner = values.name.empty() ? "no tenant" : "tenant " + values.name;
-  api::Json json;
-  json.begin_object().put("tenant", values.name);
-  if (values.keep_access) json.put_boolean("keepAccess", true);
-  if (values.merge) json.put_boolean("merge", true);
-  const std::string request = json.end_object().take();
   for (const std::string& volume : values.volumes) {
-    const int code = remote.change("SpVolumeSetTenant/" + api::path_part(volume), request,
-                                   fmt::format("{} belongs to {}", volume, owner));
+    const int code =
+        remote.change(api::SpVolumeSetTenant{volume, values.name, values.keep_access, values.merge},
+                      fmt::format("{} belongs to {}", volume, owner));
     if (code != exit_done) return code;
   }
   return exit_done;

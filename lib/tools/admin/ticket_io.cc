@@ -23,18 +23,18 @@ Result<std::string> read_ticket_text(const std::string& file) {
 
 }  // namespace
 
-Status print_new_ticket(Remote& remote, const std::string& call, api::Json& json,
-                        std::chrono::milliseconds valid_for) {
+Result<Ticket> draw_ticket() {
   Ticket ticket;
   if (getentropy(ticket.seed.data(), ticket.seed.size()) != 0)
     return os::system_error("create a key", errno);
-  json.put("publicKey", crypto::KeyPair(ticket.seed).public_key().text());
-  json.put_number("validSeconds", static_cast<uint64_t>(valid_for / std::chrono::seconds(1)));
-  SP_TRY(const api::Value answer, remote.post(call, json.end_object().take()));
-  ticket.node = static_cast<NodeId>(answer["id"].integer_or_zero());
-  ticket.name = answer["name"].text_or_empty();
-  ticket.until_s = answer["validUntil"].integer_or_zero();
-  SP_TRY(ticket.trust, wire::TrustList::parse(answer["trust"].text_or_empty()));
+  return ticket;
+}
+
+Status print_ticket(const Remote& remote, Ticket ticket, const api::Invitation& invitation) {
+  ticket.node = invitation.id;
+  ticket.name = invitation.name;
+  ticket.until_s = invitation.valid_until_s;
+  SP_TRY(ticket.trust, wire::TrustList::parse(invitation.trust));
   if (remote.output.format == Format::json)
     fmt::print("{{\"ticket\":{}}}\n", json_quoted(ticket.text()));
   else

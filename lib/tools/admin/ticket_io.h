@@ -3,15 +3,24 @@
 #include <chrono>
 #include <string>
 
+#include "api/calls/security.h"
 #include "tools/admin/ticket.h"
 #include "tools/cli/remote.h"
 
 namespace sp::cli {
 
-// Creates a temporary key, and posts its public half to `call`. `json` is an open object with the
-// other arguments of the call.
-Status print_new_ticket(Remote& remote, const std::string& call, api::Json& json,
-                        std::chrono::milliseconds valid_for);
+Result<Ticket> draw_ticket();  // has only its temporary key
+Status print_ticket(const Remote& remote, Ticket ticket, const api::Invitation& invitation);
+
+// Creates a temporary key, and sends its public half with `request`.
+template <class Request>
+Status print_new_ticket(Remote& remote, Request request, std::chrono::milliseconds valid_for) {
+  SP_TRY(const Ticket ticket, draw_ticket());
+  request.public_key = crypto::KeyPair(ticket.seed).public_key().text();
+  request.valid_s = valid_for / std::chrono::seconds(1);
+  SP_TRY(const api::Invitation invitation, remote.call(std::move(request)));
+  return print_ticket(remote, ticket, invitation);
+}
 
 Result<Ticket> read_ticket(const std::string& file);  // "-": standard input
 

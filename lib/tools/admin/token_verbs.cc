@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "api/calls/tenants.h"
 #include "platform/base/units.h"
 #include "platform/os/os_linux.h"
 #include "tools/admin/listed_values.h"
@@ -25,12 +26,13 @@ constexpr char token_details[] =
     ", networks NETWORKS numbers, rules RULES, volumes VOLUMES numbers, created CREATED time, "
     "oldValidUntil OLD_UNTIL time, oldLastUsed OLD_USED time";
 
-void put_token_settings(api::Json& json, const TokenValues& values) {
-  if (!values.expires.empty()) json.put_number("expiresIn", *parse_expiry(values.expires));
-  if (!values.plain_http.empty()) json.put_boolean("plainHttp", values.plain_http == "yes");
-  if (!values.rules.empty()) json.put("rules", values.rules);
-  put_comma_list(json, "networks", values.networks);
-  put_comma_list(json, "volumes", values.volumes);
+api::TokenSettings token_settings(const TokenValues& values) {
+  api::TokenSettings settings{.networks = parse_comma_list(values.networks),
+                              .volumes = parse_comma_list(values.volumes),
+                              .rules = if_given(values.rules)};
+  if (!values.expires.empty()) settings.expires_in_s = *parse_expiry(values.expires);
+  if (!values.plain_http.empty()) settings.plain_http = values.plain_http == "yes";
+  return settings;
 }
 
 // It gets the owner and the mode of the file that it replaces, so the same programs can read it.
@@ -46,10 +48,10 @@ Result<os::Fd> open_token_file(const std::string& path, const std::string& repla
 }
 
 // The file is opened first, because the cluster tells a secret only once.
-Status save_secret(Remote& remote, const std::string& call, const std::string& json,
-                   const std::string& path, const std::string& replaced) {
+Status save_secret(Remote& remote, const AnyCall& call, const std::string& path,
+                   const std::string& replaced) {
   SP_TRY(const os::Fd file, open_token_file(path, replaced));
-  SP_TRY(const api::Value answer, remote.post(call, json));
+  SP_TRY(const api::Value answer, remote.send(call));
   const std::string line = answer["token"].text_or_empty() + "\n";
   if (::write(file.number(), line.data(), line.size()) != std::ssize(line) ||
       fsync(file.number()) != 0)
@@ -58,15 +60,14 @@ Status save_secret(Remote& remote, const std::string& call, const std::string& j
   return {};
 }
 
-int ask_for_secret(Remote& remote, const TokenValues& values, const std::string& call,
-                   const std::string& json) {
+int ask_for_secret(Remote& remote, const TokenValues& values, const AnyCall& call) {
   if (values.output.empty() || values.output == "-") {
-    const auto answer = remote.post(call, json);
+    const auto answer = remote.send(call);
     return remote.told(answer, answer.ok() ? (*answer)["token"].text_or_empty() : "");
   }
   const auto file = replicate::WholeFile::of(values.output, values.overwrite);
   if (!file.ok()) return remote.failed(file.error());
-  const Status saved = save_secret(remote, call, json, file->path(), values.output);
+  const Status saved = save_secret(remote, call, file->path(), values.output);
   const Status named = file->end(saved.ok());
   if (!saved.ok()) return remote.failed(saved.error());
   if (!named.ok()) return remote.failed(named.error());
@@ -140,31 +141,28 @@ int show_own_token(Remote& remote) {
 }
 
 int create_token(Remote& remote, const TokenValues& values) {
-  api::Json json;
-  json.begin_object().put("name", values.name).put("role", values.role);
-  if (!values.tenant.empty()) json.put("tenant", values.tenant);
+  api::SpTokenCreate request{.name = values.name,
+                             .role = values.role,
+                             .tenant = if_given(values.tenant),
+                             .settings = token_settings(values)};
   if (!values.host.empty()) {
     const auto number = token_host_number(remote, values.host);
     if (!number.ok()) return remote.failed(number.error());
-    json.put_number("node", *number);
+    request.node = static_cast<NodeId>(*number);
   }
-  put_token_settings(json, values);
-  return ask_for_secret(remote, values, "SpTokenCreate", json.end_object().take());
+  return ask_for_secret(remote, values, request);
 }
 
 int update_token(Remote& remote, const TokenValues& values) {
-  api::Json json;
-  put_token_settings(json.begin_object().put_boolean("force", values.force), values);
-  return remote.change("SpTokenUpdate/" + api::path_part(values.name), json.end_object().take(),
-                       fmt::format("token {} updated", values.name));
+  return remote.change(
+      api::SpTokenUpdate{
+          .name = values.name, .settings = token_settings(values), .force = values.force},
+      fmt::format("token {} updated", values.name));
 }
 
 int rotate_token(Remote& remote, const TokenValues& values) {
-  api::Json json;
-  json.begin_object().key("grace").number(
-      std::chrono::ceil<std::chrono::seconds>(values.grace).count());
-  return ask_for_secret(remote, values, "SpTokenRotate/" + api::path_part(values.name),
-                        json.end_object().take());
+  const auto grace = std::chrono::ceil<std::chrono::seconds>(values.grace);
+  return ask_for_secret(remote, values, api::SpTokenRotate{values.name, grace.count()});
 }
 
 int revoke_token(Remote& remote, const TokenValues& values) {
@@ -172,10 +170,8 @@ int revoke_token(Remote& remote, const TokenValues& values) {
       fmt::format("{}token {} revoked", values.old ? "old secret of " : "", values.name);
   if (values.confirmation.dry_run)
     return remote.told(find_token(remote, values.name), "would do: " + done);
-  api::Json json;
-  json.begin_object().put_boolean("old", values.old).put_boolean("force", values.force);
-  return remote.change("SpTokenRevoke/" + api::path_part(values.name), json.end_object().take(),
-                       done);
+  return remote.change(
+      api::SpTokenRevoke{.name = values.name, .old = values.old, .force = values.force}, done);
 }
 
 int resume_tokens(Remote& remote, const TokenValues& values) {
@@ -187,7 +183,7 @@ int resume_tokens(Remote& remote, const TokenValues& values) {
       if (row["state"].text_or_empty() == "suspended") names.push_back(row["name"].text_or_empty());
   }
   for (const std::string& name : names) {
-    const int code = remote.change("SpTokenUpdate/" + api::path_part(name), R"({"resume":true})",
+    const int code = remote.change(api::SpTokenUpdate{.name = name, .resume = true},
                                    fmt::format("token {} resumed", name));
     if (code != exit_done) return code;
   }

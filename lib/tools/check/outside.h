@@ -1,6 +1,5 @@
 // What sp-check needs of the host beside the control API. All of it blocks.
 #pragma once
-#include <chrono>
 #include <functional>
 #include <string>
 
@@ -8,9 +7,6 @@
 
 namespace sp::check {
 
-// The body of an answer with status 200. `address`: IP:PORT. `authorization` may be empty.
-Result<std::string> http_get(const std::string& address, const std::string& path,
-                             std::chrono::milliseconds timeout, const std::string& authorization);
 Status send_mail(const std::string& sendmail, const std::string& to, const std::string& mail);
 
 Result<std::string> read_state(const std::string& path);  // empty when there is no such file

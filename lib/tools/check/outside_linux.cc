@@ -1,16 +1,12 @@
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <netdb.h>
 #include <sys/mman.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <memory>
 
 #include "platform/os/program_linux.h"
 #include "tools/check/outside.h"
@@ -19,7 +15,7 @@ namespace sp::check {
 
 namespace {
 
-constexpr size_t answer_bytes_max = 64 << 20, state_bytes_max = 64 << 10;
+constexpr size_t state_bytes_max = 64 << 10;
 
 class Descriptor {
  public:
@@ -36,8 +32,7 @@ class Descriptor {
 };
 
 Error system_failure(const std::string& what, int number = errno) {
-  const bool late = number == EAGAIN || number == EINPROGRESS;
-  return Error(Code::io, fmt::format("{}: {}", what, std::strerror(late ? ETIMEDOUT : number)));
+  return Error(Code::io, fmt::format("{}: {}", what, std::strerror(number)));
 }
 
 Result<std::string> read_all(int fd, const std::string& what, size_t bytes_max) {
@@ -57,37 +52,6 @@ bool write_all(int fd, const std::string& text) {
 }
 
 }  // namespace
-
-// HTTP/1.0, so that the answer has no chunks and ends with the connection.
-Result<std::string> http_get(const std::string& address, const std::string& path,
-                             std::chrono::milliseconds timeout, const std::string& authorization) {
-  const size_t colon = address.rfind(':');
-  std::string host = address.substr(0, colon);
-  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
-  const addrinfo hints{.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV, .ai_socktype = SOCK_STREAM};
-  addrinfo* found = nullptr;
-  if (::getaddrinfo(host.c_str(), address.substr(colon + 1).c_str(), &hints, &found) != 0)
-    return Error(Code::invalid, address + " is not IP:PORT");
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> peer(found, ::freeaddrinfo);
-  const Descriptor socket(::socket(peer->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  const timeval patience{timeout.count() / 1000, timeout.count() % 1000 * 1000 + 1};
-  for (const int option : {SO_RCVTIMEO, SO_SNDTIMEO})
-    ::setsockopt(socket.fd(), SOL_SOCKET, option, &patience, sizeof patience);
-  const std::string header =
-      authorization.empty() ? "" : "Authorization: " + authorization + "\r\n";
-  const std::string request =
-      fmt::format("GET {} HTTP/1.0\r\nHost: {}\r\n{}\r\n", path, address, header);
-  if (::connect(socket.fd(), peer->ai_addr, peer->ai_addrlen) != 0 ||
-      ::send(socket.fd(), request.data(), request.size(), MSG_NOSIGNAL) < 0)
-    return system_failure(address);
-  SP_TRY(const std::string answer, read_all(socket.fd(), address, answer_bytes_max));
-  const size_t body = answer.find("\r\n\r\n");
-  if (body == std::string::npos || !answer.starts_with("HTTP/1.") || answer.substr(8, 4) != " 200")
-    return Error(Code::failed,
-                 fmt::format("{} answers '{}'", address,
-                             answer.substr(0, std::min<size_t>(answer.find('\r'), 60))));
-  return answer.substr(body + 4);
-}
 
 Status send_mail(const std::string& sendmail, const std::string& to, const std::string& mail) {
   const Descriptor input(::memfd_create("mail", MFD_CLOEXEC));

@@ -11,6 +11,7 @@
 #include "tools/check/outside.h"
 #include "tools/cli/api_access.h"
 #include "tools/cli/exit_code.h"
+#include "tools/usage/http_client.h"
 
 namespace sp::check {
 
@@ -64,7 +65,8 @@ Result<std::string> ask_part(const cli::Remote& remote, const std::string& addre
   if (const auto config = remote.config(); config.ok()) {
     SP_TRY(authorization, cli::series_authorization(*config));
   }
-  return http_get(address, path, remote.timeout, authorization);
+  SP_TRY(const io::Address server, io::Address::parse(address));
+  return usage::http_get(server, path, remote.timeout, authorization);
 }
 
 // One that runs, and cannot read the series, raises no alarm either.

@@ -5,6 +5,8 @@
 #include <algorithm>
 
 #include "api/acknowledged.h"
+#include "api/calls/buckets.h"
+#include "platform/base/reason.h"
 #include "platform/base/units.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/health.h"
@@ -32,31 +34,22 @@ int64_t cluster_ms(const api::Value& status) {
   return status["cluster"]["time"].integer_or_zero() * 1000;
 }
 
-std::string acknowledged_call(const char* verb) {
-  return fmt::format("KV/{}/{}", verb, api::acknowledged_bucket);
-}
-
 api::Acknowledged read_acknowledged(Remote& remote) {
-  api::Acknowledged pairs;
-  if (const auto bucket = remote.get(acknowledged_call("List")); bucket.ok())
-    for (const auto& [key, value] : (*bucket)["pairs"].members())
-      pairs[key] = value.text_or_empty();
-  return pairs;
+  const auto bucket = remote.call(api::BucketList{api::acknowledged_bucket});
+  return bucket.ok() ? bucket->pairs : api::Acknowledged();
 }
 
 // Answers as SpAcknowledge does.
-Result<api::Value> acknowledge_in_bucket(Remote& remote, const std::string& request) {
+Result<api::Value> acknowledge_in_bucket(Remote& remote, const api::SpAcknowledge& request) {
   SP_TRY(const api::Value status, remote.get("SpStatus"));
-  SP_TRY(const api::Value asked, api::parse_json(request));
-  SP_TRY(
-      const api::Acknowledging made,
-      api::acknowledge(asked, warnings_in(status), read_acknowledged(remote), cluster_ms(status)));
-  const auto bucket = remote.post(acknowledged_call("Create"), "");
+  SP_TRY(const api::Value asked, api::parse_json(api::encode(request)));
+  SP_CHECK(api::decode<api::SpAcknowledge>(asked, "the request"));  // as the service would check it
+  SP_TRY(const api::Acknowledging made,
+         api::acknowledge(request, warnings_in(status), read_acknowledged(remote),
+                          cluster_ms(status)));
+  const auto bucket = remote.send(api::BucketCreate{api::acknowledged_bucket});
   if (!bucket.ok() && bucket.error().code() != Code::exists) return bucket.error();
-  api::Json set;
-  set.begin_object().key("set").begin_object();
-  for (const auto& [key, value] : made.changes) set.put(key, value);
-  SP_CHECK(checked(remote.post(acknowledged_call("Set"), set.end_object().end_object().take())));
+  SP_CHECK(remote.send(api::BucketSet{api::acknowledged_bucket, made.changes}));
   api::Json answer;
   made.put(answer.begin_object().put_boolean("ok", true));
   return api::parse_json(answer.end_object().take());
@@ -65,13 +58,11 @@ Result<api::Value> acknowledge_in_bucket(Remote& remote, const std::string& requ
 }  // namespace
 
 int acknowledge(Remote& remote, const std::string& code, std::chrono::milliseconds length) {
-  api::Json json;
-  json.begin_object().put("code", code);
+  api::SpAcknowledge request{code};
   if (length.count() >= 0)
-    json.key("seconds").number(std::chrono::ceil<std::chrono::seconds>(length).count());
-  const std::string request = json.end_object().take();
-  auto answer = remote.post("SpAcknowledge", request);
-  if (!answer.ok() && answer.error().message().find("no call SpAcknowledge") != std::string::npos)
+    request.seconds = std::chrono::ceil<std::chrono::seconds>(length).count();
+  auto answer = remote.call(request);
+  if (!answer.ok() && answer.error().reason() == Reason::no_such_call)
     answer = acknowledge_in_bucket(remote, request);
   if (!answer.ok()) return remote.failed(answer.error());
   const std::chrono::seconds granted((*answer)["seconds"].integer_or_zero());

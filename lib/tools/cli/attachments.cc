@@ -79,41 +79,30 @@ Result<api::Value> Reassignment::attach_own(Remote& remote, ClientId client,
     left.names.push_back("~" + row["globalId"].text_or_empty());
     if (row["snapshot"].boolean_or_false()) left.snapshots.insert(left.names.back());
   }
-  if (!left.names.empty())
-    SP_CHECK(checked(remote.post("VolumesReassign", left.json(client, "detach"))));
-  return remote.post("VolumesReassign", json(client, rights));
+  if (!left.names.empty()) SP_CHECK(remote.send(left.request(client, "detach")));
+  return remote.send(request(client, rights));
 }
 
-std::string Reassignment::json(ClientId client, const char* what) const {
-  api::Json json;
-  json.begin_array();
+api::VolumesReassign Reassignment::request(ClientId client, std::string_view what) const {
+  api::VolumesReassign request;
   for (const auto& name : names) {
-    std::vector<ClientId> clients;
-    const auto known = writers.find(name);
-    if (known != writers.end() && std::string_view(what) == "rw") clients = known->second;
-    if (std::find(clients.begin(), clients.end(), client) == clients.end())
-      clients.push_back(client);
-    json.begin_object()
-        .put(snapshots.count(name) != 0 ? "snapshot" : "volume", name)
-        .put_boolean("force", force)
-        .put_numbers(what, clients);
-    if (shared_elsewhere.contains(name)) json.put_boolean("shared", true);
-    json.end_object();
+    api::ReassignItem item{.force = force, .shared = shared_elsewhere.contains(name)};
+    (snapshots.contains(name) ? item.snapshot.emplace() : item.volume) = name;
+    if (what == "rw" && writers.contains(name)) item.rw = writers.at(name);
+    auto& clients = what == "rw" ? item.rw : what == "ro" ? item.ro : item.detach;
+    if (std::ranges::count(clients, client) == 0) clients.push_back(client);
+    request.reassign.push_back(std::move(item));
   }
-  return json.end_array().take();
+  return request;
 }
 
 int Reassignment::change(Remote& remote, ClientId client, const char* what) const {
   const bool detaches = std::string_view(what) == "detach";
   const Status there = detaches ? check_detach(remote, *this, client) : Status();
   if (!there.ok()) return remote.failed(there.error());
-  api::Json wish;
-  wish.begin_object().key("reassign").raw(json(client, what));
   // The service gives up first, and says what is missing. 0 would be not to wait.
-  wish.put_number("attachTimeout",
-                  static_cast<uint64_t>(std::max<int64_t>(remote.timeout.count() / 1000 - 1, 1)))
-      .end_object();
-  return remote.change("VolumesReassignWait", wish.take(),
+  const int64_t timeout_s = std::max<int64_t>(remote.timeout.count() / 1000 - 1, 1);
+  return remote.change(api::VolumesReassignWait{request(client, what).reassign, timeout_s},
                        fmt::format("{} {} client {}", fmt::join(names, ", "),
                                    detaches ? "detached from" : "attached to", client));
 }

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "api/calls/attachments.h"
 #include "platform/base/ids.h"
 #include "tools/cli/remote.h"
 
@@ -24,8 +25,8 @@ struct Reassignment {
   // Attaches them to this very process. What an earlier one with its number had, and was killed,
   // is given back before.
   Result<api::Value> attach_own(Remote& remote, ClientId client, const char* rights) const;
-  // The request of VolumesReassign: `what` is "rw", "ro" or "detach".
-  std::string json(ClientId client, const char* what) const;
+  // `what` is "rw", "ro" or "detach".
+  api::VolumesReassign request(ClientId client, std::string_view what) const;
   // Attaches or detaches, and waits until it is so on the client. The exit code.
   int change(Remote& remote, ClientId client, const char* what) const;
 };

@@ -1,6 +1,6 @@
 // Columns: which members of the API's objects the commands print, and how. One line a table:
 // "member TITLE kind, ..."; kinds: text (the default), number, size, boolean, numbers, time, tags,
-// percent, milliseconds, and up: yes for -1 in tables, the number for programs.
+// time_ms, percent, milliseconds, and up: yes for -1 in tables, the number for programs.
 // "key=object.member": a member of a member, under the name that programs know the column by; "-"
 // without the object, "unknown" where the member is null. The order of columns is promised to
 // scripts: new ones are added at the end.
@@ -63,6 +63,9 @@ inline constexpr char template_sets[] =
     "name NAME, diskSets SETS number, goal GOAL number, automatic AUTOMATIC boolean, "
     "disks DISKS number, copiesPerDisk COPIES_PER_DISK number, waitsFor WAITS_FOR";
 inline constexpr char placement_groups[] = "name NAME, disks DISKS numbers";
+inline constexpr char jobs[] =
+    "name JOB, running RUNNING boolean, failing FAILING boolean, failures FAILURES number, "
+    "lastErrorMs FAILED_AT time_ms, lastError LAST_ERROR";
 inline constexpr char nodes[] =
     "id NODE number, name NAME, address ADDRESS, faultSet FAULT_SET, voting VOTING boolean, "
     "status STATUS, maintenanceUntil MAINTENANCE_UNTIL time, maintenance MAINTENANCE";

@@ -22,7 +22,7 @@ int change_disks(Remote& remote, const std::string& call, const std::vector<std:
   }
   std::string answers;
   for (const std::string& disk : chosen) {
-    const auto answer = remote.post(fmt::format("{}/{}", call, disk), "");
+    const auto answer = remote.send(plain_post(call, disk));
     if (!answer.ok()) return remote.failed(Error(answer.error()).with("disk " + disk));
     answers += (answers.empty() ? "" : ",") + api::to_json(*answer);
     if (remote.output.format != Format::json) fmt::print("disk {}: {}\n", disk, done);

@@ -7,9 +7,11 @@
 #include <cstdio>
 #include <ctime>
 
+#include "api/calls/volumes.h"
 #include "api/trash_words.h"
 #include "api/utf8.h"
 #include "cluster/map/system_rules.h"
+#include "platform/base/reason.h"
 #include "platform/base/units.h"
 #include "tools/cli/api_access.h"
 #include "tools/cli/exit_code.h"
@@ -19,11 +21,21 @@ namespace sp::cli {
 
 namespace {
 
-constexpr const char* for_good = R"({"now":true})";  // of what deletes
-
 // A column made of one member of the API's objects.
 struct Field {
-  enum class Kind { text, number, size, boolean, numbers, time, tags, up, percent, milliseconds };
+  enum class Kind {
+    text,
+    number,
+    size,
+    boolean,
+    numbers,
+    time,
+    time_ms,
+    tags,
+    up,
+    percent,
+    milliseconds
+  };
   std::string key, title;
   Kind kind = Kind::text;
   std::string member;  // where its value is, "stored.free" within another; else by its key
@@ -43,7 +55,8 @@ Field::Kind kind_of(std::string_view word) {
       {"size", Field::Kind::size},       {"boolean", Field::Kind::boolean},
       {"numbers", Field::Kind::numbers}, {"time", Field::Kind::time},
       {"tags", Field::Kind::tags},       {"up", Field::Kind::up},
-      {"percent", Field::Kind::percent}, {"milliseconds", Field::Kind::milliseconds}};
+      {"percent", Field::Kind::percent}, {"milliseconds", Field::Kind::milliseconds},
+      {"time_ms", Field::Kind::time_ms}};
   for (const auto& [name, kind] : kinds) {
     if (name == word) return kind;
   }
@@ -100,6 +113,7 @@ Cell cell_of(const api::Value& value, Field::Kind kind, Format format) {
       return value.integer_or_zero() == -1;
     case Field::Kind::boolean: return value.boolean_or_false();
     case Field::Kind::time: return time_text(value.integer_or_zero());
+    case Field::Kind::time_ms: return time_text(value.integer_or_zero() / 1000);
     case Field::Kind::numbers:
       for (const auto& element : value.elements())
         text += (text.empty() ? "" : ",") + element.text_or_empty();
@@ -134,7 +148,7 @@ Error without_element_number(const Error& error) {
   if (!text.starts_with("element ") || close == std::string::npos || open > close) return error;
   const std::string name = text.substr(open + 2, close - open - 2), rest = text.substr(close + 3);
   const bool is_named = name.empty() || rest.find("'" + name + "'") != std::string::npos;
-  return Error(error.code(), is_named ? rest : name + ": " + rest);
+  return Error(error.code(), is_named ? rest : name + ": " + rest).because(error.reason());
 }
 
 // `describe`: "Volume/NAME" or "Snapshot/NAME".
@@ -164,6 +178,12 @@ Status check_same(const api::Value& asked, const api::Value& there) {
                    fmt::format("it exists already, and {} is '{}', not '{}'", key, is, wanted));
   }
   return {};
+}
+
+AnyCall plain_post(std::string name) { return api::EncodedCall{std::move(name), true}; }
+
+AnyCall plain_post(const std::string& name, const std::string& argument) {
+  return plain_post(name + "/" + api::path_part(argument));
 }
 
 void Confirmation::add(Options& verb, const std::string& name) {
@@ -283,10 +303,12 @@ void Remote::turn_to_owner(const api::Value& row) {
 Result<api::Value> Remote::attachments(Status* lack) {
   if (is_everywhere_ && member_.empty()) {
     auto all = get("MultiCluster/SpAttachmentsList");
-    const bool is_of_one = !all.ok() && (all.error().code() == Code::refused ||
-                                         all.error().message().starts_with("cluster '"));
-    if (!is_of_one) return all;
-    if (all.error().code() != Code::refused && lack != nullptr) *lack = all.error();
+    if (all.ok()) return all;
+    // Code::failed: a member has given an answer that is not of the API.
+    const bool lacks_member =
+        all.error().reason() == Reason::cluster_unreachable || all.error().code() == Code::failed;
+    if (!lacks_member && all.error().code() != Code::refused) return all;
+    if (lacks_member && lack != nullptr) *lack = all.error();
   }
   return get("SpAttachmentsList");
 }
@@ -338,23 +360,22 @@ void Remote::use_socket_if_unreachable(const std::string& probe) {
 
 // The first release refuses MultiCluster/, and its service may be active during an upgrade.
 bool Remote::refuses_prefix(const Result<api::Value>& answer) const {
-  return member_.empty() && !answer.ok() &&
-         answer.error().message().find("MultiCluster are not available") != std::string::npos;
+  return member_.empty() && !answer.ok() && answer.error().reason() == Reason::no_multi_cluster;
+}
+
+Result<api::Value> Remote::send(const AnyCall& call) {
+  SP_TRY(api::Client * client, this->client());
+  AnyCall prefixed = call;
+  prefixed.path =
+      call.is_post && has_turned_by_name_ ? "MultiCluster/" + call.path : routed(call.path);
+  auto answer = client->send(prefixed);
+  if (refuses_prefix(answer)) answer = client->send(call);
+  if (!answer.ok()) return without_element_number(answer.error());
+  return answer;
 }
 
 Result<api::Value> Remote::get(const std::string& call, const std::vector<std::string>& members) {
-  SP_TRY(api::Client * client, this->client());
-  auto answer = client->get(routed(call), members);
-  if (refuses_prefix(answer)) return client->get(call, members);
-  return answer;
-}
-
-Result<api::Value> Remote::post(const std::string& call, const std::string& json) {
-  SP_TRY(api::Client * client, this->client());
-  auto answer = client->post(has_turned_by_name_ ? "MultiCluster/" + call : routed(call), json);
-  if (refuses_prefix(answer)) answer = client->post(call, json);
-  if (!answer.ok()) return without_element_number(answer.error());
-  return answer;
+  return send(api::EncodedCall{.path = call, .members = members});
 }
 
 int Remote::print(const api::Value& data, const char* columns_text, bool upright,
@@ -421,8 +442,7 @@ int Remote::list_everywhere(const std::string& call, const char* columns_text,
     const bool is_of_system = !data->elements().empty() && !data->elements()[0]["member"].is_null();
     return print(*data, is_of_system ? with_member.c_str() : columns_text);
   }
-  if (!member_.empty() || data.error().code() != Code::unreachable ||
-      !data.error().message().starts_with("cluster '"))
+  if (!member_.empty() || data.error().reason() != Reason::cluster_unreachable)
     return failed(data.error());
   auto all = get("AllClusters/" + call, shown);
   if (!all.ok()) return failed(data.error());
@@ -477,9 +497,7 @@ int Remote::show(const std::string& call, const char* columns_text) {
   return data.ok() ? print(*data, columns_text, true, nullptr) : failed(data.error());
 }
 
-int Remote::change(const std::string& call, const std::string& json, const std::string& done) {
-  return told(post(call, json), done);
-}
+int Remote::change(const AnyCall& call, const std::string& done) { return told(send(call), done); }
 
 int Remote::told(const Result<api::Value>& data, const std::string& done) const {
   if (!data.ok()) return failed(data.error());
@@ -492,11 +510,11 @@ int Remote::told(const Result<api::Value>& data, const std::string& done) const 
   return exit_done;
 }
 
-int Remote::create(const std::string& call, const std::string& json, const std::string& done,
-                   const std::string& describe, bool exist_ok) {
-  const auto made = post(call, json);
+int Remote::create(const AnyCall& call, const std::string& done, const std::string& describe,
+                   bool exist_ok) {
+  const auto made = send(call);
   if (made.ok() || !exist_ok || made.error().code() != Code::exists) return told(made, done);
-  return told(same_as(describe, json, made.error()), "exists already, as asked for");
+  return told(same_as(describe, call.json, made.error()), "exists already, as asked for");
 }
 
 Result<api::Value> Remote::same_as(const std::string& describe, const std::string& json,
@@ -509,26 +527,18 @@ Result<api::Value> Remote::same_as(const std::string& describe, const std::strin
   return row;
 }
 
-int Remote::change_text(const std::string& call, const char* member, const std::string& value,
-                        const std::string& done) {
-  api::Json json;
-  return change(call, json.begin_object().put(member, value).end_object().take(), done);
-}
-
 // An older management service does not know of another way. Lower roles may use only the trash.
 Status Remote::remove_leftover(const std::string& volume) {
-  const std::string call = "VolumeDelete/" + api::path_part(volume);
-  const auto gone = post(call, for_good);
+  const auto gone = send(api::VolumeDelete{.volume = volume, .now = true});
   if (gone.ok()) return {};
   if (gone.error().code() != Code::invalid && gone.error().code() != Code::not_authorised)
     return gone.error();
-  const auto again = post(call, "");
-  return again.ok() ? Status() : Status(again.error());
+  return checked(send(api::VolumeDelete{volume}));
 }
 
 int Remote::destroy(const Confirmation& confirmation, const std::string& describe,
-                    const std::string& call, const std::string& what) {
-  if (!confirmation.dry_run) return change(call, confirmation.now ? for_good : "", what);
+                    const AnyCall& call, const std::string& what) {
+  if (!confirmation.dry_run) return change(call, what);
   const auto there = get(describe);
   const auto trashed =
       confirmation.now ? ids_in_trash(*this, describe) : std::vector<std::string>();
@@ -569,30 +579,30 @@ Result<SizeChange> parse_size_change(const std::string& text) {
   return SizeChange{relative, bytes};
 }
 
-void put_limit(api::Json& json, const char* key, const std::optional<uint64_t>& limit) {
-  if (limit && *limit == 0)
-    json.put(key, "-");
-  else if (limit)
-    json.put_number(key, *limit);
+std::optional<std::string> if_given(const std::string& text) {
+  return text.empty() ? std::nullopt : std::optional(text);
 }
 
-Status put_tags(api::Json& json, const std::vector<std::string>& tags) {
-  json.begin_object();
+Status check_tags(const std::vector<std::string>& tags) {
   for (const auto& tag : tags) {
     const size_t equal = tag.find('=');
     if (equal == std::string::npos || equal == 0)
       return Error(Code::invalid, fmt::format("'{}' is not a tag: write NAME=VALUE", tag));
     if (!api::is_utf8(tag))
       return Error(Code::invalid, "a tag must be UTF-8; convert it with iconv");
-    json.put(tag.substr(0, equal), tag.substr(equal + 1));
   }
-  json.end_object();
   return {};
 }
 
-Status check_tags(const std::vector<std::string>& tags) {
-  api::Json json;
-  return put_tags(json, tags);
+Result<api::Schema::Tags> parse_tags(const std::vector<std::string>& tags) {
+  SP_CHECK(check_tags(tags));
+  api::Schema::Tags parsed;
+  for (const auto& tag : tags) {
+    const std::string name = tag.substr(0, tag.find('='));
+    if (!parsed.emplace(name, tag.substr(name.size() + 1)).second)
+      return Error(Code::invalid, fmt::format("the tag '{}' is given twice", name));
+  }
+  return parsed;
 }
 
 }  // namespace sp::cli

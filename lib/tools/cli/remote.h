@@ -30,6 +30,19 @@ struct Confirmation {
   void add(Options& verb, const std::string& name);
 };
 
+// Any request of api/calls converts to this, so the methods that take one need not be templates.
+struct AnyCall : api::EncodedCall {
+  AnyCall(api::EncodedCall call)
+      : EncodedCall(std::move(call)) {}  // NOLINT(google-explicit-constructor)
+  template <class Request, class = decltype(Request::call)>
+  AnyCall(Request request)  // NOLINT(google-explicit-constructor)
+      : EncodedCall(encode_call(std::move(request))) {}
+};
+
+// A POST without members. Such calls need no declaration in api/calls.
+AnyCall plain_post(std::string name);
+AnyCall plain_post(const std::string& name, const std::string& argument);
+
 class Remote {
  public:
   // With `any_member` the command has --in, which sends its calls to another member of the system.
@@ -77,24 +90,28 @@ class Remote {
   // One object, its fields below each other.
   int show(const std::string& call, const char* columns);
   // Proposes a change and prints `done` when it is confirmed (with --json: the answer).
-  int change(const std::string& call, const std::string& json, const std::string& done);
+  int change(const AnyCall& call, const std::string& done);
   // change() that makes what `describe` (a GET) then shows. `exist_ok`: it may be there already,
   // as it is asked for: after an answer that was lost a script repeats it.
-  int create(const std::string& call, const std::string& json, const std::string& done,
-             const std::string& describe, bool exist_ok);
-  // A change of one member, a text.
-  int change_text(const std::string& call, const char* member, const std::string& value,
-                  const std::string& done);
+  int create(const AnyCall& call, const std::string& done, const std::string& describe,
+             bool exist_ok);
   // Asks `describe` (a GET) first; prints what would be done with --dry-run and stops there.
-  int destroy(const Confirmation& confirmation, const std::string& describe,
-              const std::string& call, const std::string& what);
+  int destroy(const Confirmation& confirmation, const std::string& describe, const AnyCall& call,
+              const std::string& what);
 
   // For good: nobody wants it back. What was not asked for by name, as half an import.
   Status remove_leftover(const std::string& volume);
 
+  // A call of api/calls, with its typed answer.
+  template <class Request>
+  Result<api::AnswerOf<Request>> call(Request request) {
+    return api::decode_answer<api::AnswerOf<Request>>(Request::call,
+                                                      send(encode_call(std::move(request))));
+  }
+  // The "data" of the answer as it is, such as for --json.
+  Result<api::Value> send(const AnyCall& call);
   // `members`: as of api::Client::get.
   Result<api::Value> get(const std::string& call, const std::vector<std::string>& members = {});
-  Result<api::Value> post(const std::string& call, const std::string& json);
   // What `describe` shows, if it is as `json` asks for; else Code::exists.
   Result<api::Value> same_as(const std::string& describe, const std::string& json,
                              const Error& exists);
@@ -144,10 +161,10 @@ template <class T>
 Status checked(Result<T> result) {
   return result.ok() ? Status() : Status(std::move(result).error());
 }
-// A limit of the API: a number, "-" for 0 (none); nothing when not given.
-void put_limit(api::Json& json, const char* key, const std::optional<uint64_t>& limit);
-// {"a":"1"} of {"a=1"}; Code::invalid for a text without '='.
-Status put_tags(api::Json& json, const std::vector<std::string>& tags);
-Status check_tags(const std::vector<std::string>& tags);
+// For a member of a request: an empty text is an option that was not given.
+std::optional<std::string> if_given(const std::string& text);
+Status check_tags(const std::vector<std::string>& tags);  // each must be NAME=VALUE
+// Code::invalid as from check_tags(), and for a name that is given twice.
+Result<api::Schema::Tags> parse_tags(const std::vector<std::string>& tags);
 
 }  // namespace sp::cli

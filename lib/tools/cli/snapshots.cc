@@ -34,19 +34,17 @@ Status clear_dates_of_point(Remote& remote, const api::Value& snapshot, bool end
   for (const api::Value& row : rows.elements())
     if (expires(row) && is_of_point(row) &&
         row["globalId"].text_or_empty() != snapshot["globalId"].text_or_empty())
-      SP_CHECK(checked(remote.post("SnapshotUpdate/~" + row["globalId"].text_or_empty(),
-                                   R"({"deleteAfter":0})")));
+      SP_CHECK(remote.send(api::SnapshotUpdate{.snapshot = "~" + row["globalId"].text_or_empty(),
+                                               .expiry = {.after_s = 0}}));
   return {};
 }
 
-// Into a list of what VolumesGroupSnapshot takes. A name of a snapshot does not begin with what
-// ids ('~') and some names ('#') of volumes begin with.
-void put_target(api::Json& json, const std::string& target) {
+// The name of a snapshot cannot begin like an id ('~'), or like some names of volumes ('#').
+api::VolumesGroupSnapshot::Item group_item(const std::string& target) {
   const size_t at = target.find('@');
-  json.begin_object().put("volume", target.substr(0, at));
+  if (at == std::string::npos) return {target};
   const bool marked = target.starts_with('~') || target.starts_with('#');
-  if (at != std::string::npos) json.put("name", target.substr(marked ? 1 : 0));
-  json.end_object();
+  return {target.substr(0, at), target.substr(marked ? 1 : 0)};
 }
 
 }  // namespace
@@ -62,17 +60,16 @@ void Stay::add(Options& verb) {
   });
 }
 
-void Stay::put(api::Json& json) const {
-  if (bind)
-    json.put_boolean("bind", true);
-  else if (delete_after.count() > 0)
-    json.put_number("deleteAfter", static_cast<uint64_t>(delete_after.count() + 999) / 1000);
+api::SnapshotExpiry Stay::expiry() const {
+  if (bind) return {.bind = true};
+  if (delete_after.count() <= 0) return {};
+  return {.after_s = std::chrono::ceil<std::chrono::seconds>(delete_after).count()};
 }
 
 void SnapshotOptions::add(Options& verb) {
   verb.list("--tag", "NAME=VALUE", tags, "Add a tag. May be repeated.");
   stay.add(verb);
-  verb.check([this] { return check_tags(tags); });
+  verb.check([this] { return checked(parse_tags(tags)); });
 }
 
 Status check_targets(const std::vector<std::string>& targets) {
@@ -92,28 +89,22 @@ std::vector<std::string> volumes_of(const std::vector<std::string>& targets) {
   return volumes;
 }
 
-std::string group_snapshot(const std::vector<std::string>& targets,
-                           const SnapshotOptions& options) {
-  api::Json json;
-  json.begin_object().key("volumes").begin_array();
-  for (const auto& target : targets) put_target(json, target);
-  json.end_array();
-  if (!options.tags.empty()) (void)put_tags(json.key("tags"), options.tags);  // checked before
-  options.stay.put(json);
-  return json.end_object().take();
+api::VolumesGroupSnapshot group_snapshot(const std::vector<std::string>& targets,
+                                         const SnapshotOptions& options) {
+  std::vector<api::VolumesGroupSnapshot::Item> items;
+  for (const auto& target : targets) items.push_back(group_item(target));
+  return {items, *parse_tags(options.tags), options.stay.expiry()};
 }
 
 int freeze_volume(Remote& remote, const std::string& volume,
                   std::chrono::milliseconds delete_after) {
-  api::Json json;
-  Stay{delete_after}.put(json.begin_object());
-  return remote.change(call_of("VolumeFreeze", volume), json.end_object().take(),
+  return remote.change(api::VolumeFreeze{volume, Stay{delete_after}.expiry()},
                        fmt::format("volume {} is a snapshot now", volume));
 }
 
 int take_snapshots(Remote& remote, const std::vector<std::string>& targets,
                    const SnapshotOptions& options) {
-  const auto data = remote.post("VolumesGroupSnapshot", group_snapshot(targets, options));
+  const auto data = remote.send(group_snapshot(targets, options));
   return data.ok() ? remote.print((*data)["snapshots"], columns::snapshots_taken)
                    : remote.failed(data.error());
 }
@@ -123,7 +114,7 @@ int delete_snapshots(Remote& remote, const std::vector<std::string>& names,
   int code = exit_done;
   for (const auto& name : names) {
     const int one = remote.everywhere().destroy(confirmation, call_of("Snapshot", name),
-                                                call_of("SnapshotDelete", name),
+                                                api::SnapshotDelete{name, confirmation.now},
                                                 fmt::format("snapshot {} deleted", name));
     if (code == exit_done) code = one;
   }
@@ -131,9 +122,8 @@ int delete_snapshots(Remote& remote, const std::vector<std::string>& names,
 }
 
 int keep_snapshot(Remote& remote, const std::string& name, const Stay& stay) {
-  api::Json json;
-  stay.put(json.begin_object());
-  if (stay.is_for_good()) json.put_number("deleteAfter", uint64_t{0});
+  api::SnapshotUpdate request{.snapshot = name, .expiry = stay.expiry()};
+  if (stay.is_for_good()) request.expiry.after_s = 0;
   const char* const until = stay.bind            ? " while a volume stands on it"
                             : stay.is_for_good() ? ""
                                                  : " for a while";
@@ -143,9 +133,9 @@ int keep_snapshot(Remote& remote, const std::string& name, const Stay& stay) {
   const api::Value& tags = there->elements().at(0)["tags"];
   const bool keeps_point = stay.delete_after.count() == 0 && !tags[care::tag::slot].is_null();
   const bool holds = keeps_point && tags[care::tag::hold].is_null();
-  if (holds) json.key("tags").begin_object().put(care::tag::hold, "kept").end_object();
+  if (holds) request.tags[care::tag::hold] = "kept";
   // The hold comes first: a point without dates and without a hold is open to retention.
-  const auto kept = remote.post(call_of("SnapshotUpdate", name), json.end_object().take());
+  const auto kept = remote.send(request);
   if (kept.ok() && keeps_point) {
     const Status cleared = clear_dates_of_point(remote, there->elements().at(0), !stay.bind);
     if (!cleared.ok()) return remote.failed(cleared.error());
@@ -158,12 +148,13 @@ int keep_snapshot(Remote& remote, const std::string& name, const Stay& stay) {
 int roll_back(Remote& remote, const std::string& volume, const std::string& snapshot,
               bool dry_run) {
   const std::string what = fmt::format("volume {} is as in snapshot {}", volume, snapshot);
-  if (!dry_run)
-    return remote.change_text(call_of("VolumeRevert", volume), "toSnapshot", snapshot, what);
-  // Both are looked up, so that a wrong name shows before it counts.
-  const auto there = remote.get(call_of("Snapshot", snapshot));
-  if (!there.ok()) return remote.failed(there.error());
-  return remote.destroy({.dry_run = true}, call_of("Volume", volume), "", what);
+  if (dry_run) {
+    // Both are looked up, so that a wrong name shows before it counts.
+    const auto there = remote.get(call_of("Snapshot", snapshot));
+    if (!there.ok()) return remote.failed(there.error());
+  }
+  return remote.destroy({.dry_run = dry_run}, call_of("Volume", volume),
+                        api::VolumeRevert{volume, snapshot}, what);
 }
 
 }  // namespace sp::cli

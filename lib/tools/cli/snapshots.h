@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "api/calls/snapshots.h"
 #include "tools/cli/remote.h"
 
 namespace sp::cli {
@@ -15,7 +16,7 @@ struct Stay {
 
   bool is_for_good() const { return !bind && delete_after.count() == 0; }
   void add(Options& verb);
-  void put(api::Json& json) const;  // nothing when it is for good
+  api::SnapshotExpiry expiry() const;  // empty if they stay permanently
 };
 
 // What snapshots get that are taken: --tag, and how long they stay.
@@ -29,8 +30,8 @@ struct SnapshotOptions {
 // Snapshots to be taken: "VOLUME", or "VOLUME@NAME", which is the name of the snapshot.
 Status check_targets(const std::vector<std::string>& targets);
 std::vector<std::string> volumes_of(const std::vector<std::string>& targets);
-// The request of VolumesGroupSnapshot.
-std::string group_snapshot(const std::vector<std::string>& targets, const SnapshotOptions& options);
+api::VolumesGroupSnapshot group_snapshot(const std::vector<std::string>& targets,
+                                         const SnapshotOptions& options);
 // Takes all of them at one moment, and prints their names.
 int take_snapshots(Remote& remote, const std::vector<std::string>& targets,
                    const SnapshotOptions& options);

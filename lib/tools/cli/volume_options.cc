@@ -25,11 +25,12 @@ void LimitOptions::add_kinds(Options& verb) {
       "Operations per second of a volume that servers handle without waiting for other volumes.");
 }
 
-void LimitOptions::put(api::Json& json) const {
-  put_limit(json, "iops", iops);
-  put_limit(json, "bw", bandwidth);
-  if (guaranteed) json.put_number("guaranteedIops", *guaranteed);
-  if (!type.empty()) json.put("limitType", type == "total" ? "total" : "perGiB");
+api::LimitsWish LimitOptions::wish() const {
+  api::LimitsWish wish{.guaranteed_iops = guaranteed};
+  if (iops) wish.iops = api::Fields::Limit{*iops};
+  if (bandwidth) wish.bandwidth = api::Fields::Limit{*bandwidth};
+  if (!type.empty()) wish.type = type == "total" ? "total" : "perGiB";
+  return wish;
 }
 
 void VolumeOptions::add(Options& verb) {
@@ -37,12 +38,7 @@ void VolumeOptions::add(Options& verb) {
   limits.add_kinds(verb);
   verb.list("--tag", "NAME=VALUE", tags,
             "Set a tag. An empty value removes the tag. May be repeated.");
-  verb.check([this] { return check_tags(tags); });
-}
-
-void VolumeOptions::put(api::Json& json) const {
-  limits.put(json);
-  if (!tags.empty()) (void)put_tags(json.key("tags"), tags);  // checked above
+  verb.check([this] { return checked(parse_tags(tags)); });
 }
 
 }  // namespace sp::cli

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "api/calls/volume_members.h"
 #include "tools/cli/remote.h"
 
 namespace sp::cli {
@@ -15,7 +16,7 @@ struct LimitOptions {
   bool any() const { return iops || bandwidth || guaranteed || !type.empty(); }
   void add(Options& verb, const char* of);  // of what, as help has it: "of operations a second, OF"
   void add_kinds(Options& verb);            // --limits, --guaranteed-iops
-  void put(api::Json& json) const;
+  api::LimitsWish wish() const;
 };
 
 struct VolumeOptions {
@@ -23,7 +24,7 @@ struct VolumeOptions {
   std::vector<std::string> tags;
 
   void add(Options& verb);
-  void put(api::Json& json) const;  // into an open object; what is not given is left out
+  api::Schema::Tags parsed_tags() const { return *parse_tags(tags); }  // add() has checked them
 };
 
 }  // namespace sp::cli

@@ -51,7 +51,7 @@ void check_peer(Site& site, Checks& checks) {
 }
 
 Status check_room(Site& site, const Members& members, Checks& checks) {
-  SP_TRY(const api::Value templates, site.cluster().call(keeper::get("VolumeTemplatesStatus")));
+  SP_TRY(const api::Value templates, site.cluster().get("VolumeTemplatesStatus"));
   std::map<std::string, uint64_t> sizes;
   for (const Member& member : members)
     for (const care::Row& snapshot : member.point->snapshots)

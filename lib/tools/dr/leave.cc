@@ -69,8 +69,8 @@ Status retire_points(Site& site, const Members& members) {
   for (const Member& member : members) {
     const care::Series* const series = view.estate.series(member.entity);
     if (series != nullptr && !series->front().has_tag(care::tag::retired))
-      SP_CHECK(site.cluster().change(
-          keeper::tag_snapshot(series->front().snapshots[0], {{care::tag::retired, site.name()}})));
+      SP_CHECK(site.cluster().change(keeper::tag_snapshot(series->front().snapshots[0].global_id,
+                                                          {{care::tag::retired, site.name()}})));
   }
   return {};
 }
@@ -83,7 +83,7 @@ Status let_go(Site& site, const care::Estate& estate, const Members& members) {
   for (const Member& member : members) {
     if (site.ledger().work.how == "rejoin") SP_CHECK(keep_what_is_lost(site, estate, member));
     for (const care::Row& volume : member.alive->volumes)
-      SP_CHECK(site.cluster().change(keeper::delete_volume(volume.global_id, false)));
+      SP_CHECK(site.cluster().change(api::VolumeDelete{.volume = "~" + volume.global_id}));
   }
   sites::Work work = site.ledger().work;
   work.term = site.ledger().term.number;

@@ -16,7 +16,7 @@ namespace {
 // This one is among them. Empty: the cluster is alone, or its management service is of 0.1.0.
 std::vector<std::string> active_members(vcctl::Cluster& cluster) {
   std::vector<std::string> names;
-  const auto system = cluster.call(keeper::get("SpSystem"));
+  const auto system = cluster.get("SpSystem");
   if (!system.ok()) return names;
   for (const api::Value& member : (*system)["members"].elements())
     if (member["state"].text_or_empty() == "active")
@@ -27,8 +27,8 @@ std::vector<std::string> active_members(vcctl::Cluster& cluster) {
 std::optional<api::Value> ask_member(vcctl::Cluster& cluster, const std::string& member,
                                      const std::string& call,
                                      const std::vector<std::string>& wanted = {}) {
-  auto answer = cluster.call(
-      keeper::get(fmt::format("RemoteCommand/{}/{}", api::path_part(member), call), wanted));
+  auto answer =
+      cluster.get(fmt::format("RemoteCommand/{}/{}", api::path_part(member), call), wanted);
   if (answer.ok()) return std::move(answer).value();
   if (answer.error().code() != Code::not_found)
     warn(fmt::format("member '{}' was not checked: {}", member, answer.error().message()));

@@ -22,33 +22,29 @@ class StationPeer final : public Peer {
 
   Status talk_of_terms() override {
     caller_->link().set_patience(timeout_);
-    const auto talked = station_->wait<Result<sites::Superseded>>(
-        [this](auto give) { sites::talk_of_terms(*caller_, give); });
+    const auto talked = station_->wait(sites::talk_of_terms(*caller_));
     caller_->link().set_patience(sites::link_patience);
     if (!talked.ok()) return talked.error();
     return {};
   }
   Result<sites::Objections> ask_obstacles(
       const std::string& plan, const std::vector<const care::Entity*>& machines) override {
-    return station_->wait<Result<sites::Objections>>(
-        [&](auto give) { sites::ask_obstacles(*caller_, plan, machines, give); });
+    return station_->wait(sites::ask_obstacles(*caller_, plan, machines));
   }
 
   sites::Report send(sites::RunOptions options) override {
-    std::optional<sites::Report> report;
-    const sites::Run run(*caller_, std::move(options),
-                         [&report](sites::Report made) { report = std::move(made); });
+    Task<sites::Report> report = sites::send_backlog(*caller_, std::move(options));
     // A transfer may take hours. If the lock of the plan is lost, the next change says so.
     const io::Clock& clock = station_->home().host().clock;
-    while (!report) {
+    while (report.is_pending()) {
       const io::Instant next = clock.now() + std::chrono::seconds(1);
-      station_->run_until([&] { return report || clock.now() >= next; });
-      if (!report) (void)cluster_.keep_lock();
+      station_->run_until([&] { return report.is_done() || clock.now() >= next; });
+      if (report.is_pending()) (void)cluster_.keep_lock();
     }
-    return std::move(*report);
+    return report.take();
   }
   Result<std::vector<care::Row>> list(const sites::Listing& listing) override {
-    return station_->list(*caller_, listing);
+    return station_->wait(caller_->list(listing));
   }
 
  private:

@@ -28,7 +28,7 @@ std::string test_text(const Site& site) {
 }
 
 Result<std::set<std::string>> witnesses_now(vcctl::Cluster& cluster) {
-  SP_TRY(const api::Value services, cluster.call(keeper::get("ServicesList")));
+  SP_TRY(const api::Value services, cluster.get("ServicesList"));
   return sites::witnesses_of(services);
 }
 

@@ -21,12 +21,11 @@ constexpr char test_ending[] = "-drtest";
 
 // In the order in which they start.
 Result<std::vector<Machine>> test_machines(Site& site) {
-  SP_TRY(const api::Value list,
-         site.cluster().call(keeper::get("VolumesList", care::row_members())));
+  SP_TRY(auto list, site.cluster().call(api::VolumesList{care::row_members()}).take());
   const auto& groups = site.ledger().plan.groups;
   std::map<std::pair<ptrdiff_t, std::string>, Machine> found;
-  for (const api::Value& value : list.elements()) {
-    const care::Row row = care::row_of(value);
+  for (api::ListedVolume& listed : list) {
+    const care::Row row = keeper::row_of(std::move(listed));
     if (row.tag(test_plan_tag) != site.name()) continue;
     if (!row.name.ends_with(test_ending)) continue;  // somebody has renamed it, to keep it
     const std::string entity = care::entity_from_tag(row.tag(test_entity_tag));
@@ -52,7 +51,7 @@ Status end_test(Site& site) {
   SP_CHECK(site.stop(machines, "test"));
   for (const Machine& machine : machines)
     for (const std::string& id : machine.ids)
-      SP_CHECK(site.cluster().change(keeper::delete_volume(id, true)));
+      SP_CHECK(site.cluster().change(api::VolumeDelete{.volume = "~" + id, .now = true}));
   return {};
 }
 

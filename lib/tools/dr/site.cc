@@ -90,10 +90,7 @@ Status Site::locked(bool dry_run, const std::function<Status()>& work) {
       "dr-lock." + plan_);
 }
 
-void Site::pause(io::Duration length) {
-  cluster_->pause(length, [] {});
-  cluster_->drain();
-}
+void Site::pause(io::Duration length) { cluster_->pause(length).take(); }
 
 Status Site::call_peer(const PeerWork& work) {
   const auto session = [&]() -> Status {
@@ -197,23 +194,21 @@ Status Site::stop(const std::vector<Machine>& machines, const char* mode) {
     ids.insert(machine->ids.begin(), machine->ids.end());
   }
   for (const io::Instant deadline = cluster_->now() + detach_patience;; pause(100ms)) {
-    SP_TRY(const api::Value list, cluster_->call(keeper::get("SpAttachmentsList")));
-    const auto user = std::ranges::find_if(list.elements(), [&](const api::Value& row) {
-      return ids.contains(row["globalId"].text_or_empty()) &&
-             row["state"].text_or_empty() != "gone";
+    SP_TRY(const auto rows, cluster_->call(api::SpAttachmentsList()).take());
+    const auto user = std::ranges::find_if(rows, [&](const api::ListedAttachment& row) {
+      return ids.contains(row.global_id) && row.state != "gone";
     });
-    if (user == list.elements().end()) return {};
+    if (user == rows.end()) return {};
     if (cluster_->now() < deadline) continue;
-    if (!(*user)["export"].is_null())
-      return Error(
-          Code::refused,
-          fmt::format("{} is {}: stop its hosts, then end that by 'sp-target unexport' or "
-                      "'sp-share delete'",
-                      (*user)["volume"].text_or_empty(), (*user)["export"].text_or_empty()));
+    if (!user->exported.empty())
+      return Error(Code::refused,
+                   fmt::format("{} is {}: stop its hosts, then end that by 'sp-target unexport' or "
+                               "'sp-share delete'",
+                               user->volume, user->exported));
     return Error(Code::refused,
                  fmt::format("{0} is attached at client {1}: stop its machine, then 'sp-attach {0} "
                              "--detach --client {1}'",
-                             (*user)["volume"].text_or_empty(), (*user)["client"].text_or_empty()));
+                             user->volume, user->client));
   }
 }
 
@@ -242,7 +237,7 @@ Status Site::pin(const care::Estate& estate, const std::vector<const care::Point
       const care::Row& first = point.snapshots[0];
       const bool stays = wanted.contains(point.serial) || (adding && first.tag(key) == value);
       if (const std::string tag = stays ? value : ""; first.tag(key) != tag)
-        SP_CHECK(cluster_->change(keeper::tag_snapshot(first, {{key, tag}})));
+        SP_CHECK(cluster_->change(keeper::tag_snapshot(first.global_id, {{key, tag}})));
     }
   }
   return {};

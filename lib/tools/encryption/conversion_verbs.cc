@@ -1,6 +1,7 @@
 // Verbs that start and pause the conversion of disks.
 #include <set>
 
+#include "api/calls/security.h"
 #include "platform/base/units.h"
 #include "tools/encryption/outcome.h"
 #include "tools/encryption/verbs.h"
@@ -14,10 +15,9 @@ Status start_conversion(cli::Remote& remote, const Values& values) {
     if (!number.ok()) return std::move(number).error().with("DISK");
     disks.insert(static_cast<int64_t>(*number));
   }
-  api::Json json;
-  json.begin_object().put_numbers("disks", disks).put_boolean("paused", false);
-  if (values.all) json.put_boolean("all", true);
-  SP_CHECK(remote.post("SpEncryptionSet", json.end_object().take()));
+  api::SpEncryptionSet request{.disks = {disks.begin(), disks.end()}, .paused = false};
+  if (values.all) request.all = true;
+  SP_CHECK(remote.send(request));
   if (!values.wait) {
     say(remote, "the disks are being encrypted; see sp-encrypt status");
     return {};
@@ -31,13 +31,13 @@ Status start_conversion(cli::Remote& remote, const Values& values) {
 }
 
 Status pause_conversion(cli::Remote& remote, const Values&) {
-  SP_CHECK(remote.post("SpEncryptionSet", R"({"paused":true})"));
+  SP_CHECK(remote.send(api::SpEncryptionSet{.paused = true}));
   say(remote, "the conversion is paused");
   return {};
 }
 
 Status resume_conversion(cli::Remote& remote, const Values&) {
-  SP_CHECK(remote.post("SpEncryptionSet", R"({"paused":false})"));
+  SP_CHECK(remote.send(api::SpEncryptionSet{.paused = false}));
   say(remote, "the conversion continues");
   return {};
 }

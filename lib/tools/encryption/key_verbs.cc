@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <set>
 
+#include "api/calls/security.h"
 #include "tools/cli/disk_secret.h"
 #include "tools/cli/recovery_key.h"
 #include "tools/encryption/outcome.h"
@@ -79,9 +80,7 @@ Status set_recovery_key(cli::Remote& remote, const Values& values) {
   SP_TRY(const crypto::PublicKey key, values.public_key.empty()
                                           ? presented_key(remote, values.recovery_key)
                                           : cli::parse_public_recovery_key(values.public_key));
-  api::Json json;
-  json.begin_object().put("publicKey", key.text()).put_boolean("replace", values.replace);
-  SP_CHECK(remote.post("SpRecoveryKeySet", json.end_object().take()));
+  SP_CHECK(remote.send(api::SpRecoveryKeySet{key.text(), values.replace}));
   const std::string name = key.fingerprint();
   const auto is_left = [&](const api::Value& disk) { return has_other(disk, "recoveryKey", name); };
   if (values.wait) SP_CHECK(await_disks(remote, Awaited::keys, is_left));

@@ -3,6 +3,7 @@
 
 #include <cstdio>
 
+#include "api/calls/targets.h"
 #include "api/target_words.h"
 #include "tools/cli/exit_code.h"
 #include "tools/exports/verbs.h"
@@ -76,10 +77,8 @@ bool print_for_programs(cli::Remote& remote, const api::Value& answer) {
   return true;
 }
 
-void begin_request(api::Json& json, const Values& v) {
-  json.begin_object().put_boolean("allHosts", v.all_hosts).put_boolean("force", v.force);
-  put_texts(json, "volumes", v.volumes);
-  put_texts(json, "hosts", v.hosts);
+api::ExportAccess access_of(const Values& v) {
+  return {.volumes = v.volumes, .hosts = v.hosts, .all_hosts = v.all_hosts, .force = v.force};
 }
 
 }  // namespace
@@ -91,12 +90,11 @@ Status check_export(const Values& v) {
 }
 
 int export_volumes(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  begin_request(json, v);
-  if (!v.group.empty()) json.put("group", v.group);
-  if (v.read_only || v.read_write) json.put_boolean("readOnly", v.read_only);
-  if (!v.physical_block.empty()) json.key("physicalBlock").raw(v.physical_block);
-  const auto answer = remote.post("SpTargetExport", json.end_object().take());
+  api::SpTargetExport request{access_of(v), cli::if_given(v.group)};
+  if (v.read_only || v.read_write) request.read_only = v.read_only;
+  if (!v.physical_block.empty())
+    request.physical_block_bytes = v.physical_block == "512" ? 512 : 4096;
+  const auto answer = remote.call(request);
   if (!answer.ok()) return remote.failed(answer.error());
   const bool printed = print_for_programs(remote, *answer);
   for (const api::Value& row : (*answer)["exports"].elements()) {
@@ -109,9 +107,7 @@ int export_volumes(cli::Remote& remote, const Values& v) {
 }
 
 int unexport(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  begin_request(json, v);
-  const auto answer = remote.post("SpTargetUnexport", json.end_object().take());
+  const auto answer = remote.call(api::SpTargetUnexport{access_of(v)});
   if (!answer.ok()) return remote.failed(answer.error());
   if (print_for_programs(remote, *answer)) return cli::exit_done;
   const auto& left = (*answer)["exports"].elements();
@@ -127,14 +123,9 @@ int unexport(cli::Remote& remote, const Values& v) {
 }
 
 int move_export(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  json.begin_object();
-  if (const auto to = api::parse_service(v.to); to.ok()) {
-    json.put_number("node", to->node);
-    if (to->instance != 0) json.put_number("instance", to->instance);
-  }
-  const auto answer =
-      remote.post("SpTargetMove/" + api::path_part(v.volume), json.end_object().take());
+  api::SpTargetMove request{v.volume};
+  if (const auto to = api::parse_service(v.to); to.ok()) request.to = {to->node, to->instance};
+  const auto answer = remote.call(request);
   if (!answer.ok()) return remote.failed(answer.error());
   if (!print_for_programs(remote, *answer)) {
     const auto& rows = (*answer)["exports"].elements();  // of a share none
@@ -146,7 +137,7 @@ int move_export(cli::Remote& remote, const Values& v) {
 
 int balance(cli::Remote& remote, const Values& v) {
   if (v.dry_run) return remote.list("SpTargetBalance", move_columns);
-  const auto answer = remote.post("SpTargetBalance", "");
+  const auto answer = remote.send(cli::plain_post("SpTargetBalance"));
   if (!answer.ok()) return remote.failed(answer.error());
   remote.print((*answer)["moves"], move_columns);
   return judge(remote, *answer);

@@ -1,6 +1,7 @@
 // Hosts and their secrets. A secret comes from a file and goes into the body of one request.
 #include <fmt/format.h>
 
+#include "api/calls/targets.h"
 #include "api/target_words.h"
 #include "cluster/map/network.h"
 #include "cluster/map/target_rules.h"
@@ -13,30 +14,21 @@ namespace {
 
 constexpr size_t secret_bytes_max = 255;
 
-Result<std::string> host_request(const Values& v) {
-  api::Json json;
-  json.begin_object().put("name", v.name);
-  put_texts(json, "addNetworks", v.networks);
-  put_texts(json, "removeNetworks", v.networks_removed);
-  const auto put_side = [&](const char* user_key, const std::string& user, const char* secret_key,
-                            const std::string& file, bool none) -> Status {
-    if (none || !user.empty()) json.put(user_key, user);
-    if (none) json.put(secret_key, "");
-    if (file.empty()) return {};
-    SP_TRY(const std::string secret, read_secret(file, v.name));
-    json.put(secret_key, secret);
-    return {};
-  };
-  SP_CHECK(put_side("user", v.user, "secret", v.secret_file, v.no_secret));
-  SP_CHECK(put_side("targetUser", v.target_user, "targetSecret", v.target_secret_file,
-                    v.no_secret || v.no_target_secret));
-  return json.end_object().take();
-}
-
-int send_host(cli::Remote& remote, const Values& v, const char* call, const char* done) {
-  const auto json = host_request(v);
-  if (!json.ok()) return remote.failed(json.error());
-  return remote.change(call, *json, fmt::format("host {} {}", v.name, done));
+Result<map::PutTargetHost> host_settings(const Values& v) {
+  map::PutTargetHost host{.name = v.name};
+  host.add_networks = v.networks;
+  host.remove_networks = v.networks_removed;
+  host.user = cli::if_given(v.user);
+  host.target_user = cli::if_given(v.target_user);
+  if (v.no_secret) host.user = host.secret = "";
+  if (v.no_secret || v.no_target_secret) host.target_user = host.target_secret = "";
+  if (!v.secret_file.empty()) {
+    SP_TRY(host.secret, read_secret(v.secret_file, v.name));
+  }
+  if (!v.target_secret_file.empty()) {
+    SP_TRY(host.target_secret, read_secret(v.target_secret_file, v.name));
+  }
+  return host;
 }
 
 }  // namespace
@@ -81,16 +73,19 @@ Status check_host_change(const Values& v) {
 }
 
 int add_host(cli::Remote& remote, const Values& v) {
-  return send_host(remote, v, "SpTargetHostAdd", "added");
+  const auto host = host_settings(v);
+  if (!host.ok()) return remote.failed(host.error());
+  return remote.change(api::SpTargetHostAdd{*host}, fmt::format("host {} added", v.name));
 }
 
 int update_host(cli::Remote& remote, const Values& v) {
-  return send_host(remote, v, "SpTargetHostUpdate", "changed");
+  const auto host = host_settings(v);
+  if (!host.ok()) return remote.failed(host.error());
+  return remote.change(api::SpTargetHostUpdate{{*host}}, fmt::format("host {} changed", v.name));
 }
 
 int delete_host(cli::Remote& remote, const Values& v) {
-  return remote.change_text("SpTargetHostDelete", "name", v.name,
-                            fmt::format("host {} deleted", v.name));
+  return remote.change(api::SpTargetHostDelete{v.name}, fmt::format("host {} deleted", v.name));
 }
 
 }  // namespace sp::targetctl

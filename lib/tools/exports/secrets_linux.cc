@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "api/calls/security.h"
 #include "cluster/wire/sealed_secrets.h"
 #include "tools/cli/node_keys.h"
 #include "tools/cli/recovery_key.h"
@@ -42,14 +43,9 @@ Result<api::Value> hand_in_secret_keys(cli::Remote& remote, const Values& v) {
   }
   const wire::OpenedKeys opened = wire::open_keys(locked, own);
   Entropy random;
-  for (const auto& [id, key] : opened) {
-    api::Json json;
-    json.begin_object().key("keyHolders").begin_object();
-    for (const auto& [fingerprint, sealed] : wire::share_key(key, service, random).holders)
-      json.put(fingerprint, sealed);
-    SP_CHECK(cli::checked(
-        remote.post("SpSecretKeyRecover/" + id, json.end_object().end_object().take())));
-  }
+  for (const auto& [id, key] : opened)
+    SP_CHECK(
+        remote.send(api::SpSecretKeyRecover{id, wire::share_key(key, service, random).holders}));
   if (opened.size() == locked.size()) return remote.get("SpSecrets");
   return Error(Code::not_authorised,
                fmt::format("{} does not open all sealed secrets. Give --recovery-key with the key "

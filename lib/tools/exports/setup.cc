@@ -1,6 +1,7 @@
 // Groups, their portals, and the base of iSCSI names.
 #include <fmt/format.h>
 
+#include "api/calls/targets.h"
 #include "api/target_words.h"
 #include "tools/cli/exit_code.h"
 #include "tools/exports/verbs.h"
@@ -15,36 +16,30 @@ Status check_addresses(const Values& v) {
 }
 
 int add_group(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  json.begin_object().put("name", v.group).put("protocol", v.protocol);
-  put_texts(json, "addresses", v.addresses);
-  return remote.change("SpTargetGroupAdd", json.end_object().take(),
+  return remote.change(api::SpTargetGroupAdd{v.group, v.protocol, v.addresses},
                        fmt::format("group {} added", v.group));
 }
 
 int delete_group(cli::Remote& remote, const Values& v) {
-  return remote.change("SpTargetGroupDelete/" + api::path_part(v.group), "",
+  return remote.change(cli::plain_post("SpTargetGroupDelete", v.group),
                        fmt::format("group {} deleted, with its portals", v.group));
 }
 
 int add_portal(cli::Remote& remote, const Values& v) {
-  api::Json json;
-  json.begin_object().put("group", v.group).put("address", v.address);
-  if (v.node) json.put_number("node", *v.node);
-  if (v.instance) json.put_number("instance", *v.instance);
-  json.put_boolean("fixed", v.fixed);
-  return remote.change("SpTargetPortalAdd", json.end_object().take(),
+  const api::TargetPlace home{static_cast<NodeId>(v.node.value_or(0)),
+                              static_cast<uint8_t>(v.instance.value_or(0))};
+  return remote.change(api::SpTargetPortalAdd{v.group, v.address, home, v.fixed},
                        fmt::format("portal {} added to group {}", v.address, v.group));
 }
 
 int delete_portal(cli::Remote& remote, const Values& v) {
-  return remote.change_text("SpTargetPortalDelete", "address", v.address,
-                            fmt::format("portal {} deleted", v.address));
+  return remote.change(api::SpTargetPortalDelete{v.address},
+                       fmt::format("portal {} deleted", v.address));
 }
 
 int base_name(cli::Remote& remote, const Values& v) {
   if (!v.name.empty())
-    return remote.change_text("SpTargetBaseName", "name", v.name, "the base name is " + v.name);
+    return remote.change(api::SpTargetBaseName{v.name}, "the base name is " + v.name);
   const auto data = remote.get("SpTargetBaseName");
   if (!data.ok()) return remote.failed(data.error());
   if (remote.output.format != cli::Format::table) return remote.print(*data, "name NAME");

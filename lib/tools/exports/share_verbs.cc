@@ -12,21 +12,8 @@ namespace {
 
 constexpr auto look_interval = std::chrono::milliseconds(100);
 
-api::Json settings_of(const ShareValues& values) {
-  api::Json json;
-  json.begin_object();
-  if (!values.clients.empty()) {
-    json.key("clients").begin_array();
-    for (const std::string& client : values.clients) json.text(client);
-    json.end_array();
-  }
-  const auto put = [&json](const char* member, ShareValues::Switch given) {
-    if (given.on || given.off) json.put_boolean(member, given.on);
-  };
-  put("readOnly", values.read_only);
-  put("noRootSquash", values.no_root_squash);
-  put("anyPort", values.any_port);
-  return json;
+api::ShareSwitches switches_of(const ShareValues& values) {
+  return {values.read_only.given(), values.no_root_squash.given(), values.any_port.given()};
 }
 
 // The share when it is served, or is refused for good.
@@ -55,7 +42,7 @@ int tell_when_served(cli::Remote& remote, const ShareValues& values,
   if (!share.ok()) return remote.failed(share.error());
   const std::string state = (*share)["state"].text_or_empty();
   if (state == "refused") {
-    const bool undone = created && remote.post(values.call("SpShareDelete"), "").ok();
+    const bool undone = created && remote.send(plain_post("SpShareDelete", values.name)).ok();
     return remote.failed(
         Error(Code::refused,
               fmt::format("share '{}' {}{}", values.name, (*share)["trouble"].text_or_empty(),
@@ -79,9 +66,9 @@ std::string ShareValues::call(const char* name_of_call) const {
 }
 
 Status ShareValues::check_create() const {
-  if (erase.empty() || erase == volume) return {};
+  if (erase.empty() || erase == create.volume) return {};
   return Error(Code::invalid, fmt::format("--erase '{}' and --volume '{}' differ: nothing was done",
-                                          erase, volume));
+                                          erase, create.volume));
 }
 
 Status ShareValues::check_update() const {
@@ -94,26 +81,23 @@ Status ShareValues::check_update() const {
 }
 
 int create_share(cli::Remote& remote, const ShareValues& values) {
-  api::Json json = settings_of(values);
-  json.put("name", values.name).put("volume", values.volume).put("address", values.address);
-  if (!values.file_system.empty()) json.put("fileSystem", values.file_system);
-  if (values.trust_content) json.put_boolean("trustContent", true);
-  json.put_boolean("erase", !values.erase.empty()).put_boolean("force", values.force);
-  return tell_when_served(remote, values, remote.post("SpShareCreate", json.end_object().take()),
-                          true);
+  api::SpShareCreate request = values.create;
+  request.name = values.name;
+  request.clients = values.clients;
+  request.switches = switches_of(values);
+  request.erase = !values.erase.empty();
+  return tell_when_served(remote, values, remote.send(request), true);
 }
 
 int update_share(cli::Remote& remote, const ShareValues& values) {
-  const std::string json = settings_of(values).end_object().take();
-  return tell_when_served(remote, values, remote.post(values.call("SpShareUpdate"), json), false);
+  api::SpShareUpdate request{.share = values.name, .switches = switches_of(values)};
+  if (!values.clients.empty()) request.clients = values.clients;
+  return tell_when_served(remote, values, remote.send(request), false);
 }
 
 int move_share(cli::Remote& remote, const ShareValues& values) {
-  api::Json json;
-  json.begin_object();
-  if (values.to) json.put_number("node", *values.to);
-  return tell_when_served(remote, values,
-                          remote.post(values.call("SpShareMove"), json.end_object().take()), false);
+  const api::SpShareMove request{values.name, static_cast<NodeId>(values.to.value_or(0))};
+  return tell_when_served(remote, values, remote.send(request), false);
 }
 
 }  // namespace sp::cli

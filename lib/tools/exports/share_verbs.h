@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "api/calls/shares.h"
 #include "tools/cli/remote.h"
 
 namespace sp::cli {
@@ -16,11 +17,13 @@ inline constexpr char share_columns[] =
 struct ShareValues {
   struct Switch {
     bool on = false, off = false;
+    std::optional<bool> given() const { return on || off ? std::optional(on) : std::nullopt; }
   };
-  std::string name, volume, address, file_system, erase;
+  api::SpShareCreate create;  // the options that only this verb has
+  std::string name, erase;
   std::vector<std::string> clients;
   Switch read_only, no_root_squash, any_port;
-  bool force = false, no_wait = false, trust_content = false;
+  bool no_wait = false;
   std::optional<uint64_t> to;
 
   std::string call(const char* name_of_call) const;

@@ -56,10 +56,4 @@ int hosts(cli::Remote& remote, const Values& v);
 int exports(cli::Remote& remote, const Values& v);
 int sessions(cli::Remote& remote, const Values& v);
 
-inline void put_texts(api::Json& json, const char* key, const std::vector<std::string>& texts) {
-  json.key(key).begin_array();
-  for (const std::string& text : texts) json.text(text);
-  json.end_array();
-}
-
 }  // namespace sp::targetctl

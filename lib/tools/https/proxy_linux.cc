@@ -32,6 +32,8 @@ api::HttpAnswer own_error(std::string_view name, const std::string& description)
 
 void put(api::HttpAnswer answer, httplib::Response& response) {
   response.status = answer.status;
+  if (const std::string word(api::reason_word(answer.reason)); !word.empty())
+    response.set_header(api::reason_header, word);
   response.set_header("Content-Type", "application/json");
   response.body = std::move(answer.body);
 }

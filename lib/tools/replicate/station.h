@@ -3,7 +3,7 @@
 //
 //   SP_TRY(const auto station, Station::open(remote, "sp-dr"));
 //   SP_TRY(const auto caller, station->connect("rome"));
-//   const sites::Report report = station->send(*caller, {.entities = {"cvm=81aa"}});
+//   const sites::Report report = station->wait(sites::send_backlog(*caller, {}));
 //
 // It does its work only while one of its calls waits: keep it no longer than it is used. Callers go
 // before it does. Thread rule: one thread.
@@ -31,21 +31,13 @@ class Station {
   // Tries its addresses in turn, each for `patience`. Code::unreachable: none answers.
   Result<std::unique_ptr<sites::Caller>> connect(const std::string& site,
                                                  io::Duration patience = std::chrono::seconds(60));
-  sites::Report send(sites::Caller& caller, sites::RunOptions options);
-  Result<std::vector<care::Row>> list(sites::Caller& caller, const sites::Listing& listing);
-  Result<uint64_t> fetch(sites::Caller& caller, const std::vector<care::Row>& rows,
-                         sites::FetchOptions options);
-  Result<api::Value> ask(sites::Caller& caller, const std::string& json);
   // One session of this site, on standard input and output.
   Status serve(const std::string& site);
 
-  // Calls `begin` with what it is to complete, and waits for that.
-  template <class T, class Begin>
-  T wait(Begin begin) {
-    std::optional<T> result;
-    begin([&result](T value) { result.emplace(std::move(value)); });
-    run_until([&result] { return result.has_value(); });
-    return std::move(*result);
+  template <class T>
+  T wait(Task<T> task) {
+    run_until([&task] { return task.is_done(); });
+    return task.take();
   }
   void run_until(const std::function<bool()>& holds);
 

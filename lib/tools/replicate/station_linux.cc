@@ -6,6 +6,7 @@
 
 #include <condition_variable>
 #include <csignal>
+#include <deque>
 #include <filesystem>
 #include <mutex>
 #include <thread>
@@ -28,11 +29,11 @@ constexpr auto give_back_max = std::chrono::seconds(5);
 }  // namespace
 
 // api::Client waits for its answers, and the reactor must not: beacons would take it for dead.
-class ApiThreads {
+class ApiThreads final : public api::AsyncClient {
  public:
   ApiThreads(io::RealHost& real, api::ClientOptions options)
       : real_(real), options_(std::move(options)) {}
-  ~ApiThreads() {
+  ~ApiThreads() override {
     {
       const std::lock_guard guard(lock_);
       over_ = true;
@@ -41,20 +42,21 @@ class ApiThreads {
     for (std::thread& thread : threads_) thread.join();
   }
 
-  void call(const std::string& call, const std::optional<std::string>& json,
-            sites::Gives<api::Value> answered) {
+  Task<Result<api::Value>> send(api::EncodedCall request) override {
     const std::lock_guard guard(lock_);
-    jobs_.push_back(std::make_unique<Job>(Job{call, json, std::move(answered), api::Value()}));
+    auto answer = Task<Result<api::Value>>::from_callback([&](auto resolve) {
+      jobs_.push_back(std::make_unique<Job>(Job{std::move(request), resolve, api::Value()}));
+    });
     if (jobs_.size() > idle_ && threads_.size() < api_threads_max)
       threads_.emplace_back([this] { work(); });
     wake_.notify_one();
+    return answer;
   }
 
  private:
   struct Job {
-    std::string call;
-    std::optional<std::string> json;
-    sites::Gives<api::Value> answered;
+    api::EncodedCall request;
+    Resolver<Result<api::Value>> answered;
     Result<api::Value> answer;
   };
 
@@ -71,7 +73,7 @@ class ApiThreads {
   void work() {
     api::Client client(options_);
     while (std::unique_ptr<Job> job = take()) {
-      job->answer = job->json ? client.post(job->call, *job->json) : client.get(job->call);
+      job->answer = client.send(job->request);
       real_.post_from_other_thread(
           [job = std::move(job)] { job->answered(std::move(job->answer)); });
     }
@@ -118,12 +120,8 @@ Result<std::unique_ptr<Station>> Station::open(const cli::Remote& remote,
                                           .timeout = remote.timeout,
                                           .token_file = config.token_file,
                                           .transport = cli::api_transport(config, node.id)});
-  const auto call = [api = station->api_.get()](const auto& path, const auto& json, auto answered) {
-    api->call(path, json, std::move(answered));
-  };
-  SP_CHECK(station->wait<Status>([&](auto ready) {
-    station->home_ = sites::Home::join(station->real_->host(), options, call, ready);
-  }));
+  SP_TRY(station->home_,
+         station->wait(sites::Home::join(station->real_->host(), options, *station->api_)));
   station->home_->lacks_hook = [folder = std::filesystem::path(config.path).parent_path() /
                                          "dr"](const std::string& name) {
     std::error_code unknown;
@@ -139,8 +137,7 @@ void Station::run_until(const std::function<bool()>& holds) {
 
 Result<std::unique_ptr<sites::Caller>> Station::connect(const std::string& name,
                                                         io::Duration patience) {
-  SP_TRY(const api::Site site,
-         wait<Result<api::Site>>([&](auto give) { home_->read_site(name, give); }));
+  SP_TRY(const api::Site site, wait(home_->read_site(name)));
   if (!site.can_be_called())
     return Error(Code::invalid,
                  fmt::format("site {} has no 'address': it can call, and cannot be called", name));
@@ -160,7 +157,7 @@ Result<std::unique_ptr<sites::Caller>> Station::connect(const std::string& name,
       };
     auto caller = std::make_unique<sites::Caller>(*home_, site, std::move(pipes), open_lane);
     caller->link().set_patience(patience);
-    const auto greeted = wait<Status>([&](auto done) { caller->hello(done); });
+    const auto greeted = wait(caller->hello());
     caller->link().set_patience(sites::link_patience);
     if (greeted.ok()) return caller;
     const Code code = greeted.error().code();
@@ -176,26 +173,6 @@ Result<std::unique_ptr<sites::Caller>> Station::connect(const std::string& name,
                            has_refused ? "cannot be called" : "does not answer", faults));
 }
 
-sites::Report Station::send(sites::Caller& caller, sites::RunOptions options) {
-  std::optional<sites::Run> run;
-  return wait<sites::Report>([&](auto done) { run.emplace(caller, std::move(options), done); });
-}
-
-Result<std::vector<care::Row>> Station::list(sites::Caller& caller, const sites::Listing& listing) {
-  return wait<Result<std::vector<care::Row>>>([&](auto give) { caller.list(listing, give); });
-}
-
-Result<uint64_t> Station::fetch(sites::Caller& caller, const std::vector<care::Row>& rows,
-                                sites::FetchOptions options) {
-  std::optional<sites::Fetching> fetching;
-  return wait<Result<uint64_t>>(
-      [&](auto give) { fetching.emplace(caller, rows, std::move(options), give); });
-}
-
-Result<api::Value> Station::ask(sites::Caller& caller, const std::string& json) {
-  return wait<Result<api::Value>>([&](auto give) { caller.link().ask(json, give); });
-}
-
 Status Station::serve(const std::string& site) {
   const auto own = [](int fd) { return replicate::OwnFd(fcntl(fd, F_DUPFD_CLOEXEC, 3)); };
   if (isatty(STDIN_FILENO) != 0 || isatty(STDOUT_FILENO) != 0)
@@ -206,8 +183,8 @@ Status Station::serve(const std::string& site) {
   std::optional<sites::Server> server;
   const Door door(*real_, site,
                   [&server](sites::Pipes lane) { server->add_lane(std::move(lane)); });
-  return wait<Status>(
-      [&](auto done) { server.emplace(*home_, site, std::move(pipes), done, door.ticket()); });
+  server.emplace(*home_, site, std::move(pipes), door.ticket());
+  return wait(std::move(server->session()));
 }
 
 bool claim_place(const cli::Config& config, const std::string& name, uint32_t count) {

@@ -35,11 +35,9 @@ Result<size_t> add_standings(cli::Remote& remote, Station& station, const std::s
                              cli::Table& table) {
   sites::Home& home = station.home();
   SP_TRY(const auto caller, station.connect(site));
-  SP_TRY(const auto config,
-         station.wait<Result<care::Config>>([&](auto give) { home.read_policies(give); }));
-  SP_TRY(const auto holdings,
-         station.wait<Result<sites::Holdings>>([&](auto give) { caller->have(give); }));
-  SP_TRY(std::vector<care::Row> rows, station.list(*caller, {.which = "newest"}));
+  SP_TRY(const auto config, station.wait(home.read_policies()));
+  SP_TRY(const auto holdings, station.wait(caller->have()));
+  SP_TRY(std::vector<care::Row> rows, station.wait(caller->list({.which = "newest"})));
   const care::Points there = care::points_of(std::move(rows));
   const sites::Welcome& welcome = caller->welcome();
   const sites::Backlog backlog =
@@ -90,9 +88,8 @@ struct Comparison {
 
 // Without an original, the site can still show that it can read its copy.
 Status read_copy(Station& station, sites::Caller& caller, const care::Row& row, cli::Table& table) {
-  const auto there = station.wait<Result<api::Value>>([&](auto give) {
-    caller.ask("digest", std::string(row.tag(api::site_tag::origin)), "", give);
-  });
+  const auto there =
+      station.wait(caller.ask("digest", std::string(row.tag(api::site_tag::origin))));
   const bool has_failed = !there.ok() && there.error().code() != Code::not_found;
   table.add({caller.site().name, row.name, "", "", has_failed ? "failed" : "only-there"});
   if (has_failed) return Error(there.error()).with("read " + row.name);
@@ -107,23 +104,17 @@ Comparison compare(Station& station, sites::Caller& caller, const care::Row& row
   if (own == nullptr) return {read_copy(station, caller, row, table), false};
   const bool may_be_outdated =
       map::serves_outdated_since(station.home().map(), own->group, own->created_ms);
-  std::optional<Result<std::string>> here;
-  std::optional<Result<api::Value>> there;
-  const sites::Digesting digesting(
-      station.home(), own->id, [&caller] { caller.link().busy(); },
-      [&here](Result<std::string> digest) { here = std::move(digest); });
-  caller.ask("digest", identity, "",
-             [&there](Result<api::Value> answer) { there = std::move(answer); });
-  station.run_until([&] { return here && there; });
-  const std::string ours = here->ok() ? **here : "";
-  const std::string theirs =
-      there->ok() ? sites::printable((**there)["digest"].text_or_empty()) : "";
+  auto digesting = sites::digest_of(station.home(), own->id, [&caller] { caller.link().busy(); });
+  const Result<api::Value> there = station.wait(caller.ask("digest", identity));
+  const Result<std::string> here = station.wait(std::move(digesting));
+  const std::string ours = here.ok() ? *here : "";
+  const std::string theirs = there.ok() ? sites::printable((*there)["digest"].text_or_empty()) : "";
   table.add({caller.site().name, row.name, ours, theirs,
-             !here->ok() || !there->ok() ? "failed"
-             : ours == theirs            ? "equal"
-                                         : "DIFFERENT"});
-  if (!here->ok()) return {Error(here->error()).with("read the original of " + row.name), false};
-  if (!there->ok()) return {Error(there->error()).with("read " + row.name)};
+             !here.ok() || !there.ok() ? "failed"
+             : ours == theirs          ? "equal"
+                                       : "DIFFERENT"});
+  if (!here.ok()) return {Error(here.error()).with("read the original of " + row.name), false};
+  if (!there.ok()) return {Error(there.error()).with("read " + row.name)};
   if (ours == theirs) return {};
   if (may_be_outdated)
     return {
@@ -142,12 +133,13 @@ Comparison compare(Station& station, sites::Caller& caller, const care::Row& row
 // Points by `which`; without an entity also backups and exports.
 Result<std::vector<care::Row>> rows_there(Station& station, sites::Caller& caller, const Values& v,
                                           const char* which) {
-  SP_TRY(std::vector<care::Row> rows, station.list(caller, {.which = which, .entity = v.entity}));
+  SP_TRY(std::vector<care::Row> rows,
+         station.wait(caller.list({.which = which, .entity = v.entity})));
   if (!v.entity.empty() && rows.empty())
     return Error(Code::not_found, fmt::format("site {} has no point of {}", caller.site().name,
                                               care::in_quotes(v.entity)));
   if (!v.entity.empty()) return rows;
-  SP_TRY(std::vector<care::Row> others, station.list(caller, {.which = "others"}));
+  SP_TRY(std::vector<care::Row> others, station.wait(caller.list({.which = "others"})));
   for (care::Row& row : others)
     if (row.tag(care::tag::slot).empty()) rows.push_back(std::move(row));
   return rows;
@@ -160,9 +152,7 @@ class BadCopies {
       : station_(station), key_(bad_copies_key(site)) {}
 
   Status read() {
-    SP_TRY(sites::Pairs states, station_.wait<Result<sites::Pairs>>([this](auto give) {
-      station_.home().read_bucket(state_bucket, give);
-    }));
+    SP_TRY(sites::Pairs states, station_.wait(station_.home().read_bucket(state_bucket)));
     if (const auto record = api::parse_json(states[key_]); record.ok())
       before_ = now_ = sites::pairs_of(*record);
     return {};
@@ -196,8 +186,7 @@ class BadCopies {
     json.begin_object();
     for (const auto& [subject, text] : now_) json.put(subject, text);
     const sites::Pairs pair = {{key_, now_.empty() ? "" : json.end_object().take()}};
-    return station_.wait<Status>(
-        [&](auto done) { station_.home().write_bucket(state_bucket, pair, done); });
+    return station_.wait(station_.home().write_bucket(state_bucket, pair));
   }
 
  private:

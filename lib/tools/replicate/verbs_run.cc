@@ -19,8 +19,7 @@ constexpr uint32_t sessions_of_site_max = 6;
 
 Status check_entities(Station& station, const std::string& site, const Values& v) {
   if (v.entities.empty()) return {};
-  SP_TRY(const care::Config config, station.wait<Result<care::Config>>(
-                                        [&](auto give) { station.home().read_policies(give); }));
+  SP_TRY(const care::Config config, station.wait(station.home().read_policies()));
   const care::Points points = sites::own_points(station.home().map());
   for (const std::string& word : v.entities)
     if (std::none_of(points.begin(), points.end(), [&](const auto& series) {
@@ -34,39 +33,35 @@ Status check_entities(Station& station, const std::string& site, const Values& v
 }
 
 // For alarms, and for `site list`. Without an outcome the run goes on, and the last error stays.
-void note_run(sites::Home& home, const std::string& site, bool heard,
-              const std::optional<Status>& outcome, const sites::Done& done) {
-  home.read_bucket(state_bucket, [&home, site, heard, outcome, done](Result<sites::Pairs> states) {
-    if (!states.ok()) return done(states.error());
-    const auto before = api::parse_json((*states)[site]);
-    const int64_t heard_s = heard         ? home.now_s()
-                            : before.ok() ? (*before)["heard"].integer_or_zero()
-                                          : 0;
-    std::string error = before.ok() ? (*before)["error"].text_or_empty() : "";
-    if (outcome) error = outcome->ok() ? "" : sites::printable(outcome->error().message());
-    api::Json json;
-    json.begin_object().put_number("heard", static_cast<uint64_t>(heard_s)).put("error", error);
-    home.write_bucket(state_bucket, {{site, json.end_object().take()}}, done);
-  });
+Task<Status> note_run(sites::Home& home, std::string site, bool heard,
+                      std::optional<Status> outcome) {
+  SP_AWAIT(sites::Pairs states, home.read_bucket(state_bucket));
+  const auto before = api::parse_json(states[site]);
+  const int64_t heard_s = heard         ? home.now_s()
+                          : before.ok() ? (*before)["heard"].integer_or_zero()
+                                        : 0;
+  std::string error = before.ok() ? (*before)["error"].text_or_empty() : "";
+  if (outcome) error = outcome->ok() ? "" : sites::printable(outcome->error().message());
+  api::Json json;
+  json.begin_object().put_number("heard", static_cast<uint64_t>(heard_s)).put("error", error);
+  SP_AWAIT_RETURN(home.write_bucket(state_bucket, {{site, json.end_object().take()}}));
 }
 
 // Not the points of machines that the site has taken over. Where terms cannot be learnt, points go
 // all the same: one of an older term is never taken for the newest.
 sites::Report send_what_is_ours(Station& station, sites::Caller& caller, const Values& v) {
   Result<sites::Superseded> superseded = sites::Superseded();
-  if (!v.dry_run)
-    superseded = station.wait<Result<sites::Superseded>>(
-        [&](auto give) { sites::talk_of_terms(caller, give); });
+  if (!v.dry_run) superseded = station.wait(sites::talk_of_terms(caller));
   const auto held = [&superseded](const care::Point& point) {
     return superseded.ok() && superseded->contains(point.entity) ? superseded->at(point.entity)
                                                                  : "";
   };
   sites::RunOptions options{v.entities, v.full, v.dry_run, held};
   if (v.entities.empty())
-    options.heard = [&station, &caller](const sites::Done& done) {
-      note_run(station.home(), caller.site().name, true, std::nullopt, done);
+    options.heard = [&station, &caller] {
+      return io::best_effort(note_run(station.home(), caller.site().name, true, std::nullopt));
     };
-  sites::Report report = station.send(caller, std::move(options));
+  sites::Report report = station.wait(sites::send_backlog(caller, std::move(options)));
   if (report.trouble.ok()) report.trouble = sites::status_of(superseded);
   return report;
 }
@@ -86,8 +81,7 @@ Status run_site(Station& station, const std::string& site, const Values& v, cli:
   if (!outcome.ok() && outcome.error().code() == Code::closed)
     outcome = Error(Code::unreachable, outcome.error().message());
   if (v.dry_run || !v.entities.empty()) return outcome;
-  const Status noted = station.wait<Status>(
-      [&](auto done) { note_run(station.home(), site, caller.ok(), outcome, done); });
+  const Status noted = station.wait(note_run(station.home(), site, caller.ok(), outcome));
   return outcome.ok() ? noted : outcome;
 }
 
@@ -109,8 +103,8 @@ Result<std::vector<care::Row>> snapshots_meant(Station& station, sites::Caller& 
                                                const Values& v) {
   const bool by_id = v.entity.starts_with('~');
   SP_TRY(std::vector<care::Row> rows,
-         station.list(caller, by_id ? sites::Listing{.which = "one", .id = v.entity.substr(1)}
-                                    : sites::Listing{.entity = v.entity}));
+         station.wait(caller.list(by_id ? sites::Listing{.which = "one", .id = v.entity.substr(1)}
+                                        : sites::Listing{.entity = v.entity})));
   if (!by_id) return point_meant(std::move(rows), v);
   if (rows.size() == 1) return rows;
   if (rows.size() > 1)
@@ -167,7 +161,8 @@ Status fetch(cli::Remote& remote, const Values& v) {
   for (const care::Row& row : rows) was_here.push_back(here(row) != nullptr);
   const std::string& kind =
       v.template_name.empty() ? caller->site().template_name : v.template_name;
-  if (!v.dry_run) SP_CHECK(station->fetch(*caller, rows, {.template_name = kind}));
+  if (!v.dry_run)
+    SP_CHECK(station->wait(sites::fetch_snapshots(*caller, rows, {.template_name = kind})));
   cli::Table table(
       {{"there", "THERE"}, {"snapshot", "HERE"}, {"size", "SIZE"}, {"result", "RESULT"}});
   for (size_t i = 0; i < rows.size(); ++i)
@@ -186,10 +181,9 @@ Status expire(cli::Remote& remote, const Values& v) {
   SP_TRY(const std::vector<care::Row> rows, snapshots_meant(*station, *caller, v));
   int64_t at_s = caller->welcome().now_s + v.after.count() / 1000;
   if (!v.dry_run) {
-    SP_TRY(const api::Value answer, station->wait<Result<api::Value>>([&](auto give) {
-      caller->ask("expire", std::string(rows.front().tag(api::site_tag::origin)),
-                  fmt::format(R"("at":{})", at_s), give);
-    }));
+    SP_TRY(const api::Value answer,
+           station->wait(caller->ask("expire", std::string(rows.front().tag(api::site_tag::origin)),
+                                     fmt::format(R"("at":{})", at_s))));
     at_s = std::clamp<int64_t>(answer["at"].integer_or_zero(), 0, int64_t{1} << 37);
   }
   cli::Table table({{"there", "THERE"}, {"deletedAt", v.dry_run ? "NOT_BEFORE" : "DELETED_AT"}});

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <iostream>
 
+#include "api/calls/buckets.h"
 #include "backup/sites/home.h"
 #include "backup/volumecare/times.h"
 #include "tools/cli/nearest_word.h"
@@ -15,18 +16,12 @@ namespace sp::station {
 
 namespace {
 
-struct Bucket {
-  sites::Pairs pairs;
-  uint64_t version = 0;
-};
+using api::Bucket;
 
 Result<Bucket> read_bucket(cli::Remote& remote, const std::string& name) {
-  const auto answer = remote.get("KV/List/" + name);
-  if (answer.ok())
-    return Bucket{sites::pairs_of((*answer)["pairs"]),
-                  static_cast<uint64_t>((*answer)["version"].integer_or_zero())};
-  if (answer.error().code() == Code::not_found) return Bucket();
-  return answer.error();
+  auto bucket = remote.call(api::BucketList{name});
+  if (!bucket.ok() && bucket.error().code() == Code::not_found) return Bucket();
+  return bucket;
 }
 
 // One that was spoilt by hand locks nobody else out, and can be set anew.
@@ -60,11 +55,9 @@ Result<std::string> read_input(const std::string& file) {
 Status store_site(cli::Remote& remote, const Values& v, const Bucket& read,
                   const std::string& text) {
   if (!v.dry_run) {
-    if (read.version == 0) (void)remote.post(fmt::format("KV/Create/{}", api::sites_bucket), "");
-    api::Json json;
-    sites::put_pairs(json.begin_object().put_number("runIfVersionIs", read.version), "set",
-                     {{v.site, text}});
-    SP_CHECK(remote.post(fmt::format("KV/Set/{}", api::sites_bucket), json.end_object().take()));
+    if (read.version == 0) (void)remote.call(api::BucketCreate{api::sites_bucket});
+    const sites::Pairs section{{v.site, text}};
+    SP_CHECK(remote.call(api::BucketSet{api::sites_bucket, section, read.version}));
   }
   const char* const what = text.empty() ? "removed" : "set";
   if (remote.output.format == cli::Format::json)

@@ -10,7 +10,7 @@
 #include "api/value.h"
 #include "platform/base/result.h"
 #include "platform/io/net.h"
-#include "tools/usage/form_post.h"
+#include "tools/usage/http_client.h"
 #include "tools/usage/period.h"
 
 namespace sp::usage {

@@ -9,21 +9,16 @@ std::string Bucket::value(std::string_view key) const {
   return at == pairs.end() ? "" : at->second;
 }
 
-Result<api::Value> Cluster::call(const keeper::Call& call) {
-  return call.changes ? remote_.post(call.path, call.json) : remote_.get(call.path, call.members);
+Result<api::Value> Cluster::get(std::string path, std::vector<std::string> members) {
+  return send({.path = std::move(path), .members = std::move(members)}).take();
 }
 
-Status Cluster::change(const keeper::Call& call) {
+Status Cluster::change(const cli::AnyCall& request) {
   SP_CHECK(keep_lock());
-  return cli::checked(this->call(call));
+  return cli::checked(send(request).take());
 }
 
-Status Cluster::keep_lock() {
-  Status held;
-  if (lock_ != nullptr) lock_->renew([&held](Status status) { held = std::move(status); });
-  drain();
-  return held;
-}
+Status Cluster::keep_lock() { return lock_ == nullptr ? Status() : lock_->renew().take(); }
 
 // Two within a second may choose one name.
 Result<care::Take> Cluster::take_now(const keeper::View& view, const care::Entity& entity,
@@ -40,61 +35,34 @@ Result<care::Take> Cluster::take_now(const keeper::View& view, const care::Entit
 }
 
 Result<keeper::View> Cluster::look(std::optional<care::Config> config) {
-  std::optional<Result<keeper::View>> seen;
-  keeper::look(*this, std::move(config),
-               [&seen](Result<keeper::View> view) { seen.emplace(std::move(view)); });
-  drain();
-  SP_ASSERT(seen.has_value());
-  return std::move(*seen);
+  return keeper::look(*this, *this, std::move(config)).take();
 }
 
 Result<Bucket> Cluster::read(const std::string& bucket) {
-  const auto answer = call(keeper::get("KV/List/" + bucket));
-  if (!answer.ok() && answer.error().code() == Code::not_found) return Bucket();
-  if (!answer.ok()) return answer.error();
-  Bucket seen{static_cast<uint64_t>((*answer)["version"].integer_or_zero()), true};
-  for (const auto& [key, value] : (*answer)["pairs"].members())
-    seen.pairs.emplace(key, value.text_or_empty());
-  return seen;
+  SP_TRY(const api::Bucket seen, keeper::read_bucket(*this, bucket).take());
+  return Bucket{seen.version, !seen.name.empty(), {seen.pairs.begin(), seen.pairs.end()}};
 }
 
 Status Cluster::write(const std::string& bucket, const Bucket& seen, const care::Tags& pairs) {
   uint64_t version = seen.version;
   if (!seen.exists) {
-    const Status made = change(keeper::post("KV/Create/" + bucket));
+    const Status made = change(api::BucketCreate{bucket});
     if (!made.ok() && made.error().code() != Code::exists) return made;
     SP_TRY(const Bucket fresh, read(bucket));
     if (!fresh.pairs.empty()) return Error(Code::stale, "bucket '" + bucket + "' has changed");
     version = fresh.version;
   }
-  return change(keeper::set_pairs(bucket, pairs, version));
+  return change(api::BucketSet{bucket, keeper::Pairs(pairs.begin(), pairs.end()), version});
 }
 
 Status Cluster::locked(const std::function<Status()>& work, const std::string& bucket) {
-  keeper::Lock lock(*this, bucket);
-  Status status;
-  lock.take(remote_.timeout, [&status](Status taken) { status = std::move(taken); });
-  drain();
-  SP_CHECK(status);
+  keeper::Lock lock(*this, *this, bucket);
+  SP_CHECK(lock.take(remote_.timeout).take());
   lock_ = &lock;
-  status = work();
+  Status status = work();
   lock_ = nullptr;
-  lock.give_back({}, [] {});
-  drain();
+  lock.give_back().take();
   return status;
-}
-
-void Cluster::drain() {
-  while (!work_.empty()) {
-    const std::function<void()> next = std::move(work_.front());
-    work_.pop_front();
-    next();
-  }
-}
-
-void Cluster::ask(keeper::Call call, std::function<void(Result<api::Value>)> done) {
-  work_.emplace_back(
-      [this, call = std::move(call), done = std::move(done)] { done(this->call(call)); });
 }
 
 }  // namespace sp::vcctl

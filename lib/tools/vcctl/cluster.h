@@ -1,14 +1,15 @@
-// Cluster: a command's blocking way to what module keeper does with callbacks.
+// Cluster: a command's way to VolumeCare. Its calls and pauses block, so each task that uses it is
+// done when it is returned.
 //
 // Thread rule: the command's. The Remote outlives it.
 #pragma once
-#include <deque>
 #include <functional>
 #include <optional>
 #include <string>
 
 #include "backup/volumecare/lock.h"
 #include "backup/volumecare/look.h"
+#include "backup/volumecare/requests.h"
 #include "tools/cli/remote.h"
 
 namespace sp::vcctl {
@@ -21,12 +22,12 @@ struct Bucket {
 };
 
 // A test puts another way to the API, and other clocks, in the place of the virtual functions.
-class Cluster : public keeper::Line {
+class Cluster : public api::AsyncClient, public keeper::Process {
  public:
   explicit Cluster(cli::Remote& remote);
 
-  virtual Result<api::Value> call(const keeper::Call& call);
-  Status change(const keeper::Call& call);  // under locked(), it keeps the lock alive
+  Result<api::Value> get(std::string path, std::vector<std::string> members = {});
+  Status change(const cli::AnyCall& request);  // under locked(), it keeps the lock alive
   Result<keeper::View> look(std::optional<care::Config> config = std::nullopt);
   Result<Bucket> read(const std::string& bucket);
   // Makes the bucket when there is none. Code::stale: it has changed since `seen` was read.
@@ -38,11 +39,12 @@ class Cluster : public keeper::Line {
   // A point outside of the slots, with `more` tags.
   Result<care::Take> take_now(const keeper::View& view, const care::Entity& entity,
                               const care::Tags& more = {}, int64_t delete_after_s = 0);
-  void drain();  // runs callbacks until none is left
   cli::Remote& remote() { return remote_; }
 
-  void ask(keeper::Call call, std::function<void(Result<api::Value>)> done) override;
-  void pause(io::Duration length, std::function<void()> then) override;
+  Task<Result<api::Value>> send(api::EncodedCall request) override {
+    return remote_.send(std::move(request));
+  }
+  Task<> pause(io::Duration length) override;
   std::string self() const override { return self_; }
   bool has_ended(const std::string& process) const override;
   io::Instant now() const override;
@@ -51,7 +53,6 @@ class Cluster : public keeper::Line {
  private:
   cli::Remote& remote_;
   std::string place_, self_;  // where process numbers mean the same; that and our number
-  std::deque<std::function<void()>> work_;
   keeper::Lock* lock_ = nullptr;
 };
 

@@ -38,11 +38,9 @@ bool Cluster::has_ended(const std::string& process) const {
   return number.ok() && kill(static_cast<pid_t>(*number), 0) != 0 && errno == ESRCH;
 }
 
-void Cluster::pause(io::Duration length, std::function<void()> then) {
-  work_.emplace_back([length, then = std::move(then)] {
-    std::this_thread::sleep_for(length);
-    then();
-  });
+Task<> Cluster::pause(io::Duration length) {
+  std::this_thread::sleep_for(length);
+  return Nothing();
 }
 
 io::Instant Cluster::now() const {

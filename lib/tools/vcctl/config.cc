@@ -41,7 +41,7 @@ Result<std::string> stored_text(const Bucket& stored) {
 
 // What all buckets hold once `text` is stored.
 Result<uint64_t> store_bytes_with(Cluster& cluster, const std::string& text) {
-  SP_TRY(const api::Value list, cluster.call(keeper::get("KV")));
+  SP_TRY(const api::Value list, cluster.get("KV"));
   uint64_t bytes = text.size();
   for (const auto& [name, version] : list["buckets"].members()) {
     SP_TRY(const Bucket bucket, cluster.read(api::path_part(name)));
@@ -55,7 +55,7 @@ Result<uint64_t> store_bytes_with(Cluster& cluster, const std::string& text) {
 // What is no fault of the file, and is hardly meant.
 Result<std::vector<std::string>> warnings_of(Cluster& cluster, const keeper::View& view) {
   const care::Estate& estate = view.estate;
-  SP_TRY(const api::Value templates, cluster.call(keeper::get("VolumeTemplatesList")));
+  SP_TRY(const api::Value templates, cluster.get("VolumeTemplatesList"));
   std::vector<std::string> warnings = care::doubts_of(estate.config);
   for (const auto& pair : estate.config.templates) {
     const auto is_it = [&](const api::Value& row) {

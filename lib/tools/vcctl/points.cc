@@ -119,9 +119,11 @@ Result<std::optional<care::Row>> living_volume_of(Cluster& cluster, const care::
       if (keeper::is_volume_of(volume, snapshot)) return std::optional(volume);
   Result<std::optional<care::Row>> outcome = std::optional<care::Row>();
   for (const std::string& name : keeper::names_of_volume(snapshot)) {
-    auto found = keeper::volume_found(cluster.call(keeper::find_in_system(name)), snapshot);
-    if (found.ok() && found->has_value()) return found;
-    if (!found.ok()) outcome = std::move(found);
+    const auto found = keeper::find_in_system(cluster, name, snapshot).take();
+    if (!found.ok())
+      outcome = found.error();
+    else if (const auto& there = *found)
+      return std::optional(there->row);
   }
   return outcome;
 }
@@ -242,7 +244,8 @@ class Reverting {
     for (const care::Row* const one : snapshots_) {
       const care::Row& snapshot = *one;
       if (const care::Row* const volume = volume_of(snapshot)) {
-        SP_CHECK(cluster_.change(keeper::revert_volume(volume->global_id, snapshot.global_id)));
+        SP_CHECK(
+            cluster_.change(api::VolumeRevert{"~" + volume->global_id, "~" + snapshot.global_id}));
         reverted_.push_back(volume->global_id);
         continue;
       }
@@ -264,13 +267,13 @@ class Reverting {
   Status back(const care::Take& before) {
     for (const care::Take::Item& item : before.items) {
       if (std::ranges::find(reverted_, item.volume_id) == reverted_.end()) continue;
-      SP_TRY(const api::Value row,
-             cluster_.call(keeper::get("Snapshot/" + api::path_part(item.name))));
+      SP_TRY(const api::Value row, cluster_.get("Snapshot/" + api::path_part(item.name)));
       const std::string id = row.elements().at(0)["globalId"].text_or_empty();
-      SP_CHECK(cluster_.change(keeper::revert_volume(item.volume_id, id)));
+      SP_CHECK(cluster_.change(api::VolumeRevert{"~" + item.volume_id, "~" + id}));
     }
     for (; !made_.empty(); made_.pop_back())
-      SP_CHECK(cluster_.change(keeper::delete_volume(made_.back().new_id, true)));
+      SP_CHECK(
+          cluster_.change(api::VolumeDelete{.volume = "~" + made_.back().new_id, .now = true}));
     return mark("");
   }
 
@@ -289,10 +292,11 @@ Status set_hold(Cluster& cluster, const Values& v, const std::string& value) {
     for (const care::Row& snapshot : chosen.point->snapshots) {
       if (v.dry_run) break;
       // The hold comes first: retention may delete a point that has neither hold nor date.
-      SP_CHECK(cluster.change(keeper::tag_snapshot(snapshot, {{care::tag::hold, value}})));
+      SP_CHECK(
+          cluster.change(keeper::tag_snapshot(snapshot.global_id, {{care::tag::hold, value}})));
       if (!value.empty())  // also ends a binding to its volume
         SP_CHECK(cluster.change(
-            keeper::post("SnapshotUpdate/~" + snapshot.global_id, R"({"deleteAfter":0})")));
+            api::SnapshotUpdate{.snapshot = "~" + snapshot.global_id, .expiry = {.after_s = 0}}));
     }
     tell(cluster, v, chosen,
          {value.empty() ? "released" : "held", chosen.point->time_s, chosen.point->slot});
@@ -350,8 +354,7 @@ Status forget_points(Cluster& cluster, const Values& v) {
   for (size_t i = points.size(); i-- > 0;) {
     if (care::has_several_machines(*points[i]))
       warn(fmt::format("point {} is also of another machine with that number", points[i]->slot));
-    if (!v.dry_run)
-      SP_CHECK(cluster.change(keeper::purge_snapshots(points[i]->snapshots, {}, false)));
+    if (!v.dry_run) SP_CHECK(cluster.change(keeper::purge_snapshots(points[i]->snapshots)));
     for (const care::Row& snapshot : points[i]->snapshots) told.names.push_back(snapshot.name);
   }
   tell(cluster, v, chosen, told);

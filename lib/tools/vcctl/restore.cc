@@ -4,12 +4,33 @@
 
 #include <algorithm>
 
+#include "platform/base/reason.h"
+
 namespace sp::vcctl {
+
+namespace {
+
+// The tag may be another site's word: what is no number is left out, so that the volume is made.
+api::LimitsWish limits_in_tag(const care::Row& snapshot) {
+  std::string text(snapshot.tag(care::tag::limits));
+  std::replace(text.begin(), text.end(), ':', ' ');
+  const std::vector<std::string> words = care::words_of(text);
+  if (words.size() < 4 || (words[2] != "total" && words[2] != "perGiB")) return {};
+  api::Value::Object members{{"limitType", api::Value(words[2])}};
+  for (const auto& [key, word] :
+       {std::pair{"iops", words[0]}, {"bw", words[1]}, {"guaranteedIops", words[3]}})
+    if (word != "0") members.emplace_back(key, api::Value(word));
+  const api::Value object(std::move(members));
+  api::Fields ignored_faults(object);
+  return api::read_deferred<api::LimitsWish>(ignored_faults);
+}
+
+}  // namespace
 
 Status Restorer::check_owner(const map::Owner& owner) {
   if (owner.is_none()) return {};
   if (!tenants_) {
-    SP_TRY(const api::Value list, cluster_.call(keeper::get("SpTenantsList")));
+    SP_TRY(const api::Value list, cluster_.get("SpTenantsList"));
     tenants_.emplace();
     for (const api::Value& row : list.elements())
       (*tenants_)[row["name"].text_or_empty()] = {
@@ -27,18 +48,23 @@ bool Restorer::shares_tenants_with_sender(const care::Row& snapshot) const {
          });
 }
 
-Result<std::string> Restorer::clone(care::Row snapshot, const std::string& name,
+Result<std::string> Restorer::clone(const care::Row& snapshot, const std::string& name,
                                     const care::Tags& tags, const std::string& tenant) {
   SP_CHECK(cluster_.keep_lock());
-  auto made = cluster_.call(keeper::clone_snapshot(snapshot, name, tags, tenant));
-  if (!made.ok() && made.error().message().find("needs feature level") != std::string::npos &&
-      snapshot.tags.erase(care::tag::limits) != 0) {
+  api::VolumeCreate create{.name = name,
+                           .parent = "~" + snapshot.global_id,
+                           .limits = limits_in_tag(snapshot),
+                           .tags = {tags.begin(), tags.end()}};
+  if (!tenant.empty()) create.tenant = tenant;
+  auto made = cluster_.call(create).take();
+  if (!made.ok() && made.error().reason() == Reason::level_too_low && !create.limits.empty()) {
     fmt::print(stderr, "{} is restored without its limits: they need a higher feature level\n",
                snapshot.name);
-    made = cluster_.call(keeper::clone_snapshot(snapshot, name, tags, tenant));
+    create.limits = {};
+    made = cluster_.call(create).take();
   }
   if (!made.ok()) return made.error();
-  return (*made)["globalId"].text_or_empty();
+  return made->global_id;
 }
 
 Result<std::string> Restorer::create(const care::Row& snapshot, const std::string& name,

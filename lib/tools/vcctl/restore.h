@@ -31,8 +31,8 @@ class Restorer {
 
  private:
   bool shares_tenants_with_sender(const care::Row& snapshot) const;
-  Result<std::string> clone(care::Row snapshot, const std::string& name, const care::Tags& tags,
-                            const std::string& tenant);
+  Result<std::string> clone(const care::Row& snapshot, const std::string& name,
+                            const care::Tags& tags, const std::string& tenant);
 
   Cluster& cluster_;
   const care::Estate& estate_;

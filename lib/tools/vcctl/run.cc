@@ -16,8 +16,8 @@ namespace {
 Result<bool> is_active_here(Cluster& cluster) {
   SP_TRY(const cli::Config config, cluster.remote().config());
   SP_TRY(const cli::NodeConfig own, cluster.remote().own(config));
-  SP_TRY(const api::Value status, cluster.call(keeper::get("SpStatus")));
-  return status["cluster"]["activeMgmt"].integer_or_zero() == own.id;
+  SP_TRY(const auto status, cluster.call(api::SpStatus()).take());
+  return status.cluster.active_mgmt == own.id;
 }
 
 Result<keeper::Report> foreseen(Cluster& cluster, const Values& v) {
@@ -42,11 +42,7 @@ Result<keeper::Report> foreseen(Cluster& cluster, const Values& v) {
 }
 
 keeper::Report done_now(Cluster& cluster, const Values& v) {
-  keeper::Report report;
-  keeper::Run run(cluster, {cluster.remote().timeout, v.yes});
-  run.start([&report](keeper::Report ended) { report = std::move(ended); });
-  cluster.drain();
-  return report;
+  return keeper::run_policies(cluster, cluster, {cluster.remote().timeout, v.yes}).take();
 }
 
 void put_actions(api::Json& json, const char* name,

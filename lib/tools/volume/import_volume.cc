@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/calls/volumes.h"
 #include "backup/stream/catalogue.h"
 
 namespace sp::replicate {
@@ -15,25 +16,21 @@ Status ImportVolume::make(uint64_t size_bytes) {
       return Error(Code::exists,
                    fmt::format("'{}' exists already: choose another name", values_.name));
   SP_CHECK(remote_.check_not_elsewhere(values_.name));
-  api::Json json;
-  json.begin_object().put("name", name_).put("template", values_.template_name);
-  json.put_number("size", size_bytes).end_object();
-  const auto created = remote_.post("VolumeCreate", json.take());
+  const auto created = remote_.call(
+      api::VolumeCreate{.name = name_, .size = size_bytes, .placement = {values_.template_name}});
   if (!created.ok() && created.error().code() == Code::exists)
     return Error(Code::exists,
                  fmt::format("'{0}' exists: another import goes on, or was killed; then delete it "
                              "by 'sp-volume delete {0} {0}' first",
                              name_));
   if (!created.ok()) return created.error();
-  id_ = "~" + (*created)["globalId"].text_or_empty();
+  id_ = "~" + created->global_id;
   return {};
 }
 
 Status ImportVolume::finish(uint64_t size_bytes) {
-  api::Json json;
-  json.begin_object().put_number("size", size_bytes).put_boolean("shrinkOk", true);
-  json.put("rename", values_.name).end_object();
-  return cli::checked(remote_.post("VolumeUpdate/" + id_, json.take()));
+  return cli::checked(remote_.send(api::VolumeUpdate{
+      .volume = id_, .rename = values_.name, .size = size_bytes, .shrink_ok = true}));
 }
 
 int ImportVolume::remove(int code) {

@@ -2,8 +2,10 @@
 
 #include <fmt/format.h>
 
+#include "api/calls/volumes.h"
 #include "api/template_tag.h"
 #include "tools/cli/exit_code.h"
+#include "tools/cli/snapshots.h"
 
 namespace sp::replicate {
 
@@ -45,33 +47,29 @@ Result<uint64_t> LandingVolume::land(const Head& head) {
 }
 
 Status LandingVolume::make(const Head& head, const std::string& base) {
-  api::Json json;
-  json.begin_object().put("name", name_);
-  if (base.empty())
-    json.put("template", values_.template_name.empty() ? head.template_name : values_.template_name)
-        .put_number("size", head.size_bytes);
-  else
-    json.put("parent", base);
-  json.key("tags").begin_object();
-  json.put(token_tag, Token{head.snapshot, head.base, 0}.text()).end_object();
-  const auto made = remote_.post("VolumeCreate", json.end_object().take());
+  api::VolumeCreate request{.name = name_, .parent = base};
+  if (base.empty()) {
+    request.placement.template_name =
+        cli::if_given(values_.template_name).value_or(head.template_name);
+    request.size = head.size_bytes;
+  }
+  request.tags[token_tag] = Token{head.snapshot, head.base, 0}.text();
+  const auto made = remote_.call(request);
   if (!made.ok())
     return Error(made.error()).with("make a volume to receive in (--template says of which kind)");
-  id_ = "~" + (*made)["globalId"].text_or_empty();
+  id_ = "~" + made->global_id;
   return {};
 }
 
 // The base may be smaller, or larger: what was behind the end is in the stream when it is needed.
 Status LandingVolume::resize(uint64_t size_bytes) {
-  api::Json json;
-  json.begin_object().put_number("size", size_bytes).put_boolean("shrinkOk", true);
-  return cli::checked(remote_.post("VolumeUpdate/" + id_, json.end_object().take()));
+  return cli::checked(
+      remote_.send(api::VolumeUpdate{.volume = id_, .size = size_bytes, .shrink_ok = true}));
 }
 
 Status LandingVolume::mark(const Token& token) {
-  api::Json json;
-  json.begin_object().key("tags").begin_object().put(token_tag, token.text()).end_object();
-  return cli::checked(remote_.post("VolumeUpdate/" + id_, json.end_object().take()));
+  return cli::checked(
+      remote_.send(api::VolumeUpdate{.volume = id_, .tags = {{token_tag, token.text()}}}));
 }
 
 int LandingVolume::print_mark() {
@@ -98,9 +96,6 @@ Status LandingVolume::become_snapshot(const Head& head) {
 }
 
 Status LandingVolume::take_snapshot(const Head& head) {
-  api::Json json;
-  json.begin_object().key("volumes").begin_array().begin_object();
-  json.put("volume", id_).put("name", values_.snapshot).end_object().end_array();
   auto tags = head.tags;
   // A copy is no recovery point: retention would judge it, and delete it.
   std::erase_if(tags, [](const auto& tag) { return tag.first.starts_with("vc-"); });
@@ -108,12 +103,9 @@ Status LandingVolume::take_snapshot(const Head& head) {
   for (const auto& tag : values_.tags)  // checked before
     tags.insert_or_assign(tag.substr(0, tag.find('=')), tag.substr(tag.find('=') + 1));
   tags.insert_or_assign(origin_tag, head.snapshot);
-  json.key("tags").begin_object();
-  for (const auto& [name, value] : tags) json.put(name, value);
-  json.end_object();
-  if (const auto after = values_.delete_after.count(); after > 0)
-    json.put_number("deleteAfter", static_cast<uint64_t>(after + 999) / 1000);
-  return cli::checked(remote_.post("VolumesGroupSnapshot", json.end_object().take()));
+  const std::vector<api::VolumesGroupSnapshot::Item> items{{id_, values_.snapshot}};
+  return cli::checked(remote_.send(
+      api::VolumesGroupSnapshot{items, tags, cli::Stay{values_.delete_after}.expiry()}));
 }
 
 }  // namespace sp::replicate

@@ -11,31 +11,25 @@ namespace {
 
 int resize(Remote& remote, const PlaceValues& v) {
   const auto change = parse_size_change(v.size_text);  // checked before
-  api::Json json;
-  json.begin_object().put_number(change->relative ? "sizeAdd" : "size", change->bytes);
-  json.put_boolean("shrinkOk", v.shrink_ok).end_object();
-  return remote.change(v.call("VolumeUpdate"), json.take(),
-                       fmt::format("volume {} resized", v.name));
+  api::VolumeUpdate request{.volume = v.name, .shrink_ok = v.shrink_ok};
+  (change->relative ? request.size_add : request.size) = change->bytes;
+  return remote.change(request, fmt::format("volume {} resized", v.name));
+}
+
+api::SpVolumeMove move_request(const PlaceValues& v) {
+  return {v.name, if_given(v.to), {v.template_name}, v.pace.wish(), v.force, v.accepted};
 }
 
 int move(Remote& remote, const PlaceValues& v) {
   if (v.cancel)
-    return remote.change(v.call("SpVolumeMoveCancel"), "{}",
+    return remote.change(api::SpVolumeMoveCancel{v.name},
                          fmt::format("volume {} stays where it is", v.name));
-  api::Json json;
-  v.pace.put(json.begin_object().put("template", v.template_name));
-  if (v.force) json.put_boolean("force", true);
-  return remote.change(v.call("SpVolumeMove"), json.end_object().take(),
+  return remote.change(move_request(v),
                        fmt::format("volume {} is moving; see sp-volume moving", v.name));
 }
 
 int move_to_member(Remote& remote, const PlaceValues& v) {
-  api::Json json;
-  v.pace.put(json.begin_object().put("to", v.to));
-  if (!v.template_name.empty()) json.put("template", v.template_name);
-  if (v.dry_run) json.put_boolean("dryRun", true);
-  v.accepted.put(json);
-  const auto data = remote.post(v.call("SpVolumeMove"), json.end_object().take());
+  const auto data = remote.call(move_request(v));
   if (!data.ok()) return remote.failed(data.error());
   std::vector<std::string> names;
   for (const api::Value& name : (*data)["volumes"].elements())
@@ -44,8 +38,9 @@ int move_to_member(Remote& remote, const PlaceValues& v) {
       fmt::format("{} with {} snapshots ({}) to '{}'", fmt::join(names, ", "),
                   (*data)["snapshots"].text_or_empty(),
                   format_size(static_cast<uint64_t>((*data)["bytes"].integer_or_zero())), v.to);
-  return remote.told(data, v.dry_run ? "would do: move " + what
-                                     : fmt::format("moving {}; see sp-volume moving", what));
+  return remote.told(data, v.accepted.dry_run
+                               ? "would do: move " + what
+                               : fmt::format("moving {}; see sp-volume moving", what));
 }
 
 Status check_move(const PlaceValues& v, bool wait) {
@@ -53,7 +48,8 @@ Status check_move(const PlaceValues& v, bool wait) {
   if (v.cancel != (v.template_name.empty() && v.to.empty()))
     fault = "give --template, or --cancel for a volume that is moving";
   if (v.cancel && !v.to.empty()) fault = "--cancel excludes --to";
-  if (v.dry_run && (v.to.empty() || wait)) fault = "--dry-run needs --to, and excludes --wait";
+  if (v.accepted.dry_run && (v.to.empty() || wait))
+    fault = "--dry-run needs --to, and excludes --wait";
   if (v.force && !v.to.empty()) fault = "--to excludes --force";
   if ((v.accepted.allow_weaker || v.accepted.merge) && v.to.empty())
     fault = "--allow-weaker and --merge need --to";
@@ -62,12 +58,7 @@ Status check_move(const PlaceValues& v, bool wait) {
 }
 
 int rebase(Remote& remote, const PlaceValues& v) {
-  api::Json json;
-  json.begin_object();
-  if (!v.snapshot.empty()) json.put("parentName", v.snapshot);
-  v.pace.put(json);
-  if (v.force) json.put_boolean("force", true);
-  return remote.change(v.call("VolumeRebase"), json.end_object().take(),
+  return remote.change(api::VolumeRebase{v.name, v.snapshot, v.pace.wish(), v.force},
                        fmt::format("volume {} is being copied; see sp-volume moving", v.name));
 }
 
@@ -82,10 +73,6 @@ int rebase_and_wait(Remote& remote, const PlaceValues& v) {
 }
 
 }  // namespace
-
-std::string PlaceValues::call(const char* name_of_call) const {
-  return std::string(name_of_call) + "/" + api::path_part(name);
-}
 
 void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
   const auto verb = [&](const char* name, const char* help) -> Options& {
@@ -103,10 +90,11 @@ void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
   moving.text("--template", "NAME", v.template_name, "Template to move the volume to.");
   moving.text("--to", "MEMBER", v.to,
               "Member of the system to move the volume to, with the rest of its virtual machine.");
-  moving.flag("--dry-run", v.dry_run, "With --to, print what would move, and change nothing.");
+  moving.flag("--dry-run", v.accepted.dry_run,
+              "With --to, print what would move, and change nothing.");
   moving.flag("--cancel", v.cancel, "Cancel the move, and leave the volume where it is.");
   moving.flag("--force", v.force, "Start even if the disks may lack the free space for the copy.");
-  v.accepted.add(moving);
+  add_move_options(moving, v.accepted);
   v.pace.add(moving, "of the copying");
   const auto wait = add_wait_flag(moving, "the volume has moved");
   moving.check([&v, wait] { return check_move(v, *wait); });

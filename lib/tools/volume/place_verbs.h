@@ -11,10 +11,8 @@ namespace sp::cli {
 struct PlaceValues {
   std::string name, size_text, template_name, snapshot, to;
   LimitOptions pace;
-  MoveOptions accepted;
-  bool shrink_ok = false, cancel = false, force = false, dry_run = false;
-
-  std::string call(const char* name_of_call) const;
+  api::MemberMoveOptions accepted;
+  bool shrink_ok = false, cancel = false, force = false;
 };
 
 void add_place_verbs(Options& options, Remote& remote, PlaceValues& values);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/calls/volumes.h"
 #include "tools/cli/member_scope.h"
 #include "tools/cli/snapshots.h"
 
@@ -10,13 +11,9 @@ namespace sp::cli {
 namespace {
 
 int undelete(Remote& remote, const TrashValues& v, bool snapshot) {
-  api::Json json;
-  json.begin_object().put_boolean("snapshot", snapshot);
-  if (!v.name_new.empty()) json.put("name", v.name_new);
-  if (v.merge) json.put_boolean("merge", true);
   const std::string as = v.name_new.empty() ? "" : fmt::format(", as {}", v.name_new);
   return remote.everywhere().change(
-      "SpVolumeUndelete/" + api::path_part(v.name), json.end_object().take(),
+      api::SpVolumeUndelete{v.name, snapshot, if_given(v.name_new), v.merge},
       fmt::format("{} {} is back{}", snapshot ? "snapshot" : "volume", v.name, as));
 }
 
@@ -48,8 +45,8 @@ void add_volume_trash(Options& options, Remote& remote, TrashValues& v) {
                 "Delete permanently. This also works on an entry of the trash.");
   v.confirmation.add(deleting, v.name);
   deleting.run([&] {
-    const std::string name = api::path_part(v.name);
-    return remote.everywhere().destroy(v.confirmation, "Volume/" + name, "VolumeDelete/" + name,
+    return remote.everywhere().destroy(v.confirmation, "Volume/" + api::path_part(v.name),
+                                       api::VolumeDelete{v.name, v.confirmation.now},
                                        fmt::format("volume {} deleted", v.name));
   });
   options.verb("deleted", "List the deleted volumes that can be restored.").run([&] {

@@ -978,6 +978,17 @@ groups:
           fix: 'sp-status'
           see: 'NO-IO-URING'
 
+      - alert: JobFailing
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="JOB-FAILING"}[30s])) > 0
+        for: 1h
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a background job of the management service keeps failing'
+          when: 'Each attempt of a job, such as healing or the expiry of snapshots, has failed for an hour.'
+          fix: 'sp-node jobs'
+          see: 'JOB-FAILING'
+
   # Of prometheus-node-exporter; drives also need prometheus-node-exporter-collectors. The alarms of
   # drives leave out those for which an alarm of the group above fires.
   - name: hosts

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <bitset>
 
+#include "api/calls/lists.h"
 #include "api/errors.h"
 #include "cluster/map/merges.h"
+#include "platform/io/waits.h"
 
 namespace sp::year {
 
@@ -17,8 +19,8 @@ constexpr uint64_t model_start_id = 7;
 Result<api::Value> value_of(const api::Response& response) {
   SP_TRY(api::Value body, api::parse_json(response.body, response.body.size()));
   if (response.status == 200) return body.take("data");
-  const api::ErrorKind* const kind = api::error_kind(body["error"]["name"].text_or_empty());
-  return Error(kind == nullptr ? Code::failed : kind->code, body["error"]["descr"].text_or_empty());
+  return api::received_error(body["error"]["name"].text_or_empty(),
+                             body["error"]["descr"].text_or_empty(), response.reason);
 }
 
 uint64_t bytes_in(const Content& content) {
@@ -29,11 +31,11 @@ uint64_t bytes_in(const Content& content) {
 
 }  // namespace
 
-class ModelCluster::Counter final : public api::UsageCount {
+class ModelCluster::Counter final : public mgmt::UsageCount {
  public:
   explicit Counter(ModelCluster& cluster) : cluster_(cluster) {}
   void ask(Done done) override {
-    cluster_.later([this, done = std::move(done)] { done(api::Usage(cluster_.usage())); });
+    cluster_.later([this, done = std::move(done)] { done(mgmt::Usage(cluster_.usage())); });
   }
   void map_changed() override {}
 
@@ -55,12 +57,12 @@ ModelCluster::ModelCluster(Calendar& calendar, ClusterId id)
     const Status applied = apply(step);
     SP_ASSERT(applied.ok());
   }
-  api_ = api::Api::make(calendar.host.host(), *this,
-                        {.self = the_mgmt,
-                         .token = model_token,
-                         .start_id = model_start_id,
-                         .usage = std::make_shared<Counter>(*this),
-                         .keep_deleted = std::chrono::hours(24)});
+  api_ = mgmt::Api::make(calendar.host.host(), *this,
+                         {.self = the_mgmt,
+                          .token = model_token,
+                          .start_id = model_start_id,
+                          .usage = std::make_shared<Counter>(*this),
+                          .keep_deleted = std::chrono::hours(24)});
   api_->map_changed();
 }
 
@@ -71,23 +73,27 @@ void ModelCluster::later(std::function<void()> work) {
       life_.guard([box = std::make_shared<std::function<void()>>(std::move(work))] { (*box)(); }));
 }
 
-void ModelCluster::ask(const std::string& path, const std::optional<std::string>& json,
-                       bool changes, sites::Gives<api::Value> answered) {
-  api_->handle({.method = changes ? "POST" : "GET",
-                .path = std::string(api::path_prefix) + path,
-                .json = json.value_or(""),
-                .token = model_token,
-                .careful = true},
-               [box = std::make_shared<sites::Gives<api::Value>>(std::move(answered))](
-                   const api::Response& response) { (*box)(value_of(response)); });
+Task<Result<api::Value>> ModelCluster::send(api::EncodedCall request) {
+  if (!request.members.empty()) request.json = api::encode(api::VolumesList{request.members});
+  auto answer = Task<Result<api::Value>>::from_callback([&](auto resolve) {
+    api_->handle({.method = request.is_post ? "POST" : "GET",
+                  .path = std::string(api::path_prefix) + request.path,
+                  .json = request.json,
+                  .token = model_token,
+                  .careful = true},
+                 [resolve](const api::Response& response) { resolve(value_of(response)); });
+  });
+  co_await answer;
+  SP_AWAIT_DONE(io::next_turn(calendar_.host));
+  co_return answer.take();
 }
 
 Result<api::Value> ModelCluster::get(const std::string& path) {
-  return calendar_.wait<Result<api::Value>>([&](auto give) { ask(path, "", false, give); });
+  return calendar_.wait(send({path}));
 }
 
 Result<api::Value> ModelCluster::post(const std::string& path, const std::string& json) {
-  return calendar_.wait<Result<api::Value>>([&](auto give) { ask(path, json, true, give); });
+  return calendar_.wait(send({path, true, json}));
 }
 
 Status ModelCluster::apply(const map::Command& command) {
@@ -177,9 +183,9 @@ std::map<VolumeId, std::vector<ModelCluster::Readers>> ModelCluster::readers() c
   return readers;
 }
 
-const api::Usage& ModelCluster::usage() const {
+const mgmt::Usage& ModelCluster::usage() const {
   if (usage_) return *usage_;
-  api::Usage& usage = usage_.emplace();
+  mgmt::Usage& usage = usage_.emplace();
   for (const auto& [layer, of_blocks] : readers()) {
     const Readers* read = of_blocks.data();
     for (const auto& [block, value] : layers_.at(layer)) {

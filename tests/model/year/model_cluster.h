@@ -8,11 +8,10 @@
 #include <optional>
 #include <string>
 
-#include "api/value.h"
-#include "backup/sites/done.h"
+#include "api/async_client.h"
 #include "consensus/state/state.h"
-#include "mgmt/api.h"
-#include "mgmt/usage.h"
+#include "mgmt/planning/usage.h"
+#include "mgmt/requests/api.h"
 #include "platform/base/lifetime.h"
 #include "platform/io/sim/world.h"
 
@@ -27,14 +26,10 @@ struct Calendar {
   explicit Calendar(uint64_t seed) : world(seed), host(world.add_host("all", "10.0.0.1")) {}
   int64_t now_ms() const { return 1'800'000'000'000 + world.now().ns / 1'000'000 + leapt_ms; }
   int64_t now_s() const { return now_ms() / 1000; }
-  // Runs the world until `begin` has called what it is given.
-  template <class T, class Begin>
-  T wait(Begin begin) {
-    const auto result = std::make_shared<std::optional<T>>();
-    begin([result](T value) { result->emplace(std::move(value)); });
-    const bool done = world.run_until([&] { return result->has_value(); }, std::chrono::hours(1));
-    SP_ASSERT(done);
-    return std::move(**result);
+  template <class T>
+  T wait(Task<T> task) {
+    world.run_until([&] { return task.is_done(); }, std::chrono::hours(1));
+    return task.take();
   }
 
   io::SimWorld world;
@@ -49,14 +44,13 @@ struct Block {
 };
 using Content = std::map<uint32_t, Block>;  // by block
 
-class ModelCluster final : public member::Member {
+class ModelCluster final : public member::Member, public api::AsyncClient {
  public:
   // With the disks 1 to 4, and nothing else.
   ModelCluster(Calendar& calendar, ClusterId id);
   ~ModelCluster() override;
 
-  void ask(const std::string& path, const std::optional<std::string>& json, bool changes,
-           sites::Gives<api::Value> answered);
+  Task<Result<api::Value>> send(api::EncodedCall request) override;
   Result<api::Value> get(const std::string& path);
   Result<api::Value> post(const std::string& path, const std::string& json = "");
 
@@ -68,9 +62,9 @@ class ModelCluster final : public member::Member {
   void write(VolumeId volume, uint32_t block, Block value);
   // Sweeps and merges. With `moves`, copies and volumes also get to where they are going.
   void settle(bool moves);
-  api::Core& core() { return api_->core(); }
+  mgmt::Core& core() { return api_->core(); }
   Calendar& calendar() { return calendar_; }
-  const api::Usage& usage() const;
+  const mgmt::Usage& usage() const;
   uint64_t bytes_held() const;
   // Of the fullest disk, once all that is under way has arrived.
   uint64_t final_fill_percent() const;
@@ -99,8 +93,8 @@ class ModelCluster final : public member::Member {
   Calendar& calendar_;
   std::unique_ptr<state::State> state_;
   std::map<VolumeId, Content> layers_;
-  mutable std::optional<api::Usage> usage_;  // until the map or a layer changes
-  std::unique_ptr<api::Api> api_;
+  mutable std::optional<mgmt::Usage> usage_;  // until the map or a layer changes
+  std::unique_ptr<mgmt::Api> api_;
   Lifetime life_;
 };
 

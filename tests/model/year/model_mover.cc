@@ -3,7 +3,7 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/replica_rules.h"
 #include "cluster/map/system_rules.h"
-#include "mgmt/jobs/departure_plan.h"
+#include "mgmt/moves/departure_plan.h"
 #include "mgmt/system/departing.h"
 #include "mgmt/system/peers.h"
 
@@ -24,8 +24,7 @@ class ModelMove {
     SP_CHECK(from_.apply(map::BeginDeparturePass{id_, 600, 0}));
     SP_CHECK(from_.apply(map::CloseCut{row().cut, true}));
     SP_CHECK(copy());
-    const std::vector<VolumeId> snapshots =
-        replicate::copied_snapshots(from_.map(), row(), arrival());
+    const std::vector<VolumeId> snapshots = mgmt::copied_snapshots(from_.map(), row(), arrival());
     const map::Manifest manifest = map::manifest_of(from_.map(), row(), snapshots);
     SP_CHECK(to_.apply(map::PrepareArrival{id_, manifest}));
     SP_CHECK(from_.apply(map::HandOver{id_, row().cut, snapshots, map::checksum_of(manifest)}));
@@ -47,17 +46,17 @@ class ModelMove {
   Status copy() {
     for (;;) {
       SP_CHECK(to_.apply(map::FindImages{id_, map::moved_images(from_.map(), row())}));
-      const auto steps = replicate::next_steps(from_.map(), row(), arrival());
+      const auto steps = mgmt::next_steps(from_.map(), row(), arrival());
       if (steps.empty()) return {};
-      for (const replicate::CopyStep& step : steps) SP_CHECK(copy(step));
+      for (const mgmt::CopyStep& step : steps) SP_CHECK(copy(step));
     }
   }
 
   // Only the difference is written, so a wrong base shows.
-  Status copy(const replicate::CopyStep& step) {
+  Status copy(const mgmt::CopyStep& step) {
     const map::BeginCopy::Item& item = step.item;
     SP_CHECK(to_.apply(map::BeginCopy{id_, mover_client, {}, {item}}));
-    const VolumeId copy = arrival().copies.at(replicate::place_of_family(arrival(), item.family));
+    const VolumeId copy = arrival().copies.at(mgmt::place_of_family(arrival(), item.family));
     Content before = item.since == 0 ? Content() : from_.content_of(item.since);
     for (const auto& [block, value] : from_.content_of(item.target)) {
       if (before[block] != value) to_.write(copy, block, value);
@@ -89,13 +88,11 @@ void join_members(ModelCluster& first, ModelCluster& second) {
 
 Result<MovedSerials> move_to_member(ModelCluster& from, ModelCluster& to, VolumeId volume,
                                     const std::string& template_name) {
-  const api::DepartureWish wish{volume, to.map().cluster.id, template_name};
-  SP_TRY(const api::PlannedDeparture plan,
-         api::plan_departure(from.core(), wish, "", from.usage()));
-  SP_TRY(const api::Value question, api::parse_json(plan.question, SIZE_MAX));
-  SP_CHECK(to.calendar().wait<Result<std::string>>([&](auto give) {
-    api::answer_check({to.core().shared_from_this(), from.map().cluster.id, question, give});
-  }));
+  const mgmt::DepartureWish wish{volume, to.map().cluster.id, template_name};
+  SP_TRY(const mgmt::PlannedDeparture plan,
+         mgmt::plan_departure(from.core(), wish, "", from.usage()));
+  SP_TRY(const api::Value question, api::parse_json(api::encode(plan.question), SIZE_MAX));
+  SP_CHECK(to.calendar().wait(mgmt::run_step(to.core(), from.map().cluster.id, "check", question)));
   return ModelMove(from, to, plan.row.id).run(plan.row);
 }
 

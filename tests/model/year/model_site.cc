@@ -6,7 +6,6 @@
 #include "access/client/inventory.h"
 #include "backup/sites/dr_talk.h"
 #include "backup/sites/server.h"
-#include "platform/base/lifetime.h"
 
 namespace sp::year {
 
@@ -95,32 +94,21 @@ class StampDevice final : public client::BlockDevice,
 class ModelHome final : public sites::Home {
  public:
   ModelHome(Calendar& calendar, ModelCluster& cluster)
-      : Home(calendar.host.host(),
-             [&cluster](const std::string& path, const std::optional<std::string>& json,
-                        sites::Gives<api::Value> answered) {
-               cluster.ask(path, json, json.has_value(), std::move(answered));
-             }),
-        calendar_(calendar),
-        cluster_(cluster) {}
+      : Home(calendar.host.host(), cluster), calendar_(calendar), cluster_(cluster) {}
 
   const map::Map& map() const override { return cluster_.map(); }
   int64_t now_s() const override { return calendar_.now_s(); }
   bool holds(VolumeId /*volume*/) const override { return false; }
   bool holds_any() const override { return false; }
-  void attach(VolumeId volume, map::Rights /*rights*/,
-              sites::Gives<std::unique_ptr<sites::Attached>> attached) override {
-    const auto box = std::make_shared<decltype(attached)>(std::move(attached));
-    host().reactor.post(life_.guard([this, volume, box] {
-      if (row(volume) == nullptr) return (*box)(Error(Code::not_found, "it is deleted"));
-      (*box)(std::unique_ptr<sites::Attached>(
-          std::make_unique<StampDevice>(host(), cluster_, volume)));
-    }));
+  Task<Result<std::unique_ptr<sites::Attached>>> attach(VolumeId volume, map::Rights) override {
+    SP_AWAIT_DONE(io::next_turn(host().reactor));
+    if (row(volume) == nullptr) co_return Error(Code::not_found, "it is deleted");
+    co_return std::make_unique<StampDevice>(host(), cluster_, volume);
   }
 
  private:
   Calendar& calendar_;
   ModelCluster& cluster_;
-  Lifetime life_;
 };
 
 // One direction of a session.
@@ -188,45 +176,41 @@ class ModelSession final : public dr::Peer {
       : calendar_(calendar), here_(calendar, from.cluster), there_(calendar, to.cluster) {}
   ~ModelSession() override {
     caller_.reset();
-    if (server_) calendar_.world.run_until([this] { return served_; }, std::chrono::minutes(1));
+    if (server_)
+      calendar_.world.run_until([this] { return server_->session().is_done(); },
+                                std::chrono::minutes(1));
   }
 
   Status open(const std::string& from, const std::string& to) {
-    SP_TRY(api::Site site,
-           calendar_.wait<Result<api::Site>>([&](auto give) { here_.read_site(to, give); }));
+    SP_TRY(api::Site site, calendar_.wait(here_.read_site(to)));
     const auto out = std::make_shared<MemoryPipe>(), back = std::make_shared<MemoryPipe>();
     io::Reactor& reactor = calendar_.host;
     server_.emplace(there_, from,
                     sites::Pipes{std::make_unique<PipeReader>(reactor, out),
-                                 std::make_unique<PipeWriter>(reactor, back)},
-                    [this](const Status&) { served_ = true; });
+                                 std::make_unique<PipeWriter>(reactor, back)});
     caller_.emplace(here_, std::move(site),
                     sites::Pipes{std::make_unique<PipeReader>(reactor, back),
                                  std::make_unique<PipeWriter>(reactor, out)});
-    return calendar_.wait<Status>([this](auto done) { caller_->hello(done); });
+    return calendar_.wait(caller_->hello());
   }
 
   Status talk_of_terms() override {
-    SP_TRY(superseded_, calendar_.wait<Result<sites::Superseded>>(
-                            [this](auto give) { sites::talk_of_terms(*caller_, give); }));
+    SP_TRY(superseded_, calendar_.wait(sites::talk_of_terms(*caller_)));
     return {};
   }
   Result<sites::Objections> ask_obstacles(
       const std::string& plan, const std::vector<const care::Entity*>& machines) override {
-    return calendar_.wait<Result<sites::Objections>>(
-        [&](auto give) { sites::ask_obstacles(*caller_, plan, machines, give); });
+    return calendar_.wait(sites::ask_obstacles(*caller_, plan, machines));
   }
 
   sites::Report send(sites::RunOptions options) override {
     options.held = [this](const care::Point& point) {
       return superseded_.contains(point.entity) ? superseded_.at(point.entity) : "";
     };
-    std::optional<sites::Run> run;
-    return calendar_.wait<sites::Report>([&](auto done) { run.emplace(*caller_, options, done); });
+    return calendar_.wait(sites::send_backlog(*caller_, options));
   }
   Result<std::vector<care::Row>> list(const sites::Listing& listing) override {
-    return calendar_.wait<Result<std::vector<care::Row>>>(
-        [&](auto give) { caller_->list(listing, give); });
+    return calendar_.wait(caller_->list(listing));
   }
 
  private:
@@ -235,7 +219,6 @@ class ModelSession final : public dr::Peer {
   std::optional<sites::Server> server_;
   std::optional<sites::Caller> caller_;
   sites::Superseded superseded_;
-  bool served_ = false;
 };
 
 }  // namespace
@@ -261,22 +244,14 @@ dr::DialPeer ModelSite::dialer(ModelSite* other) {
   };
 }
 
-Result<api::Value> ModelSite::call(const keeper::Call& call) {
-  if (interrupts && interrupts(call)) return Error(Code::interrupted, "interrupted");
-  std::string json = call.json;
-  if (!call.members.empty()) {
-    api::Json wanted;
-    wanted.begin_object().key("members").begin_array();
-    for (const std::string& member : call.members) wanted.text(member);
-    json = wanted.end_array().end_object().take();
-  }
-  return calendar_.wait<Result<api::Value>>(
-      [&](auto give) { cluster.ask(call.path, json, call.changes, give); });
+Task<Result<api::Value>> ModelSite::send(api::EncodedCall request) {
+  if (interrupts && interrupts(request)) return Error(Code::interrupted, "interrupted");
+  return calendar_.wait(cluster.send(std::move(request)));
 }
 
-void ModelSite::pause(io::Duration length, std::function<void()> then) {
+Task<> ModelSite::pause(io::Duration length) {
   calendar_.world.run_for(length);
-  Cluster::pause({}, std::move(then));
+  return Nothing();
 }
 
 }  // namespace sp::year

@@ -18,8 +18,8 @@ class ModelSite final : public vcctl::Cluster {
   // For the verbs of sp-dr. `other`: null: it does not answer.
   dr::DialPeer dialer(ModelSite* other);
 
-  Result<api::Value> call(const keeper::Call& call) override;
-  void pause(io::Duration length, std::function<void()> then) override;
+  Task<Result<api::Value>> send(api::EncodedCall request) override;
+  Task<> pause(io::Duration length) override;
   io::Instant now() const override { return calendar_.world.now(); }
   int64_t wall_ms() const override { return calendar_.now_ms(); }
 
@@ -27,7 +27,7 @@ class ModelSite final : public vcctl::Cluster {
   const std::string site;  // what the other site calls it; the members of a system share that
   ModelCluster cluster;
   // True: the call is not made and fails, as if the command had ended before it.
-  std::function<bool(const keeper::Call&)> interrupts;
+  std::function<bool(const api::EncodedCall&)> interrupts;
 
  private:
   Calendar& calendar_;

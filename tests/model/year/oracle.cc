@@ -6,7 +6,7 @@
 #include <ctime>
 
 #include "api/fields.h"
-#include "mgmt/views.h"
+#include "mgmt/planning/views.h"
 #include "tools/check/judge.h"
 
 namespace sp::year {

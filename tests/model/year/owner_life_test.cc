@@ -201,14 +201,13 @@ TEST_CASE("moves from two members that each fit into a third are not both accept
   ModelCluster& to = sites.potsdam.cluster;
   const auto ask = [&](ModelSite& site, bool is_dry_run) {
     ModelCluster& from = site.cluster;
-    const api::DepartureWish wish{.volume = from.map().find_volume(site.name)->id,
-                                  .to = to.map().cluster.id,
-                                  .is_dry_run = is_dry_run};
-    const auto plan = api::plan_departure(from.core(), wish, "", from.usage());
-    return cli::checked(to.calendar().wait<Result<std::string>>([&](auto give) {
-      api::answer_check({to.core().shared_from_this(), from.map().cluster.id,
-                         *api::parse_json(plan->question), give});
-    }));
+    const mgmt::DepartureWish wish{.volume = from.map().find_volume(site.name)->id,
+                                   .to = to.map().cluster.id,
+                                   .is_dry_run = is_dry_run};
+    const auto plan = mgmt::plan_departure(from.core(), wish, "", from.usage());
+    const api::Value question = api::parse_json(api::encode(plan->question)).value();
+    return cli::checked(
+        to.calendar().wait(mgmt::run_step(to.core(), from.map().cluster.id, "check", question)));
   };
   for (ModelSite* const site : {&sites.berlin, &sites.rome}) {
     sites.create(*site, site->name, R"("vc-policy":"no")");

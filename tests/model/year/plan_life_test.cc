@@ -14,7 +14,7 @@ constexpr char second_machine[] = R"("app":"shop","vmid":"2")";
 // The fail-over ends after it has made one volume.
 void interrupt_fail_over(TwoSites& sites) {
   int made = 0;
-  sites.rome.interrupts = [&made](const keeper::Call& call) {
+  sites.rome.interrupts = [&made](const api::EncodedCall& call) {
     return call.path == "VolumeCreate" && ++made > 1;
   };
   REQUIRE_EQ(trouble(sites.fail_over(sites.rome)), "interrupted");

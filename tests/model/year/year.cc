@@ -108,10 +108,8 @@ bool Year::note(const Place& place, const std::string& what, const Status& outco
 }
 
 void Year::run_care(Place& place) {
-  keeper::Report report;
-  keeper::Run run(*place.site, {.patience = std::chrono::minutes(1), .past_brake = true});
-  run.start([&report](keeper::Report ended) { report = std::move(ended); });
-  place.site->drain();
+  const keeper::RunOptions options{.patience = std::chrono::minutes(1), .past_brake = true};
+  const keeper::Report report = keeper::run_policies(*place.site, *place.site, options).take();
   if (report.ended_by) fail("sp-vcctl run: " + report.ended_by->message());
   tally_["points taken"] += report.taken.size();
   tally_["points deleted"] += report.deleted.size();

@@ -5,7 +5,7 @@
 #include <span>
 
 #include "backup/volumecare/site_config.h"
-#include "mgmt/views.h"
+#include "mgmt/planning/views.h"
 #include "model/year/year.h"
 #include "tools/dr/verbs.h"
 

@@ -32,11 +32,11 @@ void Year::set_up_customers() {
   for (const std::string name : {"acme", "beta"}) customers_.newest[name] = {++customers_.last};
   for (Place& place : places_) {
     must(
-        place.site->change(keeper::post(
-            "VolumeTemplateCreate",
+        place.site->change(api::EncodedCall{
+            "VolumeTemplateCreate", true,
             fmt::format(
                 R"({{"name":"safe","placeAll":"fast","replication":{},"minCopies":1,"diskSets":4}})",
-                index_of(place) == 2 ? 1 : 2))),
+                index_of(place) == 2 ? 1 : 2)}),
         "template");
     place.site->cluster.settle(true);
     for (const auto& [name, newest] : customers_.newest) add_tenant(place, name, "");
@@ -49,8 +49,9 @@ void Year::set_up_customers() {
 
 // Its quota of snapshots is always used up.
 void Year::add_tenant(Place& place, const std::string& name, const std::string& more) {
-  must(place.site->change(keeper::post(
-           "SpTenantCreate", fmt::format(R"({{"name":"{}","maxSnapshots":0{}}})", name, more))),
+  must(place.site->change(
+           api::EncodedCall{"SpTenantCreate", true,
+                            fmt::format(R"({{"name":"{}","maxSnapshots":0{}}})", name, more)}),
        "tenant");
   customers_.tenants[{place.site->name, name}] = customers_.newest[name].customer;
 }
@@ -161,7 +162,8 @@ void Year::renew_tenant(Place& place) {
     oracle_.note_purge(*place.site, id);
     must(cluster.apply(map::PurgeVolumes{{{map::seen_of(cluster.map(), id)}, {}}}), "purge");
   }
-  must(place.site->change(keeper::post("SpTenantDelete/" + name, R"({"force":true})")), "tenant");
+  must(place.site->change(api::EncodedCall{"SpTenantDelete/" + name, true, R"({"force":true})"}),
+       "tenant");
   if (is_first) newest.customer = ++customers_.last;
   add_tenant(place, name, is_first ? "" : fmt::format(R"(,"generation":{})", newest.generation));
   if (wrong_.empty()) newest.generation = cluster.map().tenants.at(name).generation;

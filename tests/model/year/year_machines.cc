@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
-#include "mgmt/views.h"
+#include "mgmt/planning/views.h"
 #include "model/year/model_mover.h"
 #include "model/year/year.h"
 #include "tools/vcctl/verbs.h"
@@ -252,13 +252,15 @@ void Year::copy_snapshot(Place& place) {
   for (const auto& [key, value] : row.tags)
     if (!key.starts_with("sp-")) tags.emplace(key, value);
   const std::string name = fmt::format("archive-{}", ++name_last_);
-  must(place.site->change(keeper::post(
-           "VolumeCreate", fmt::format(R"({{"name":"landing","parent":"{}"}})", row.name))),
+  must(place.site->change(api::EncodedCall{
+           "VolumeCreate", true, fmt::format(R"({{"name":"landing","parent":"{}"}})", row.name)}),
        "copy");
-  must(place.site->change(keeper::post("VolumeSnapshot/landing",
-                                       json_with_tags(fmt::format(R"("name":"{}")", name), tags))),
+  must(place.site->change(
+           api::EncodedCall{"VolumeSnapshot/landing", true,
+                            json_with_tags(fmt::format(R"("name":"{}")", name), tags)}),
        "copy");
-  must(place.site->change(keeper::post("VolumeDelete/landing", R"({"now":true})")), "copy");
+  must(place.site->change(api::EncodedCall{"VolumeDelete/landing", true, R"({"now":true})"}),
+       "copy");
   if (!wrong_.empty()) return;
   oracle_.kept(*place.site).insert(cluster.map().find_volume(name)->id);
   note(place, "copy", {}, row.name);
@@ -285,8 +287,7 @@ void Year::restore(Place& place) {
   fail(oracle_.check_latest(*place.site, label,
                             cloned.ok() ? Result<std::vector<VolumeId>>(clones) : cloned.error()));
   for (const VolumeId id : clones)
-    must(place.site->change(keeper::delete_volume(path_of(*place.site, id).substr(1), true)),
-         "delete a clone");
+    must(place.site->change(api::VolumeDelete{path_of(*place.site, id), true}), "delete a clone");
 }
 
 // To any point that has the name of the machine, or is of it.

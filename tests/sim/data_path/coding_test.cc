@@ -1,7 +1,7 @@
 // Erasure coding with single failures placed exactly, and all that goes over coded content.
 #include "access/client/servers.h"
 #include "coding_rig.h"
-#include "mgmt/usage.h"
+#include "mgmt/planning/usage.h"
 #include "rescue/extract/reader.h"
 #include "rescue/rebuild/look.h"
 #include "rescue/rebuild/rebuild.h"
@@ -588,13 +588,13 @@ TEST_CASE("coding: differences and usage are as they were") {
   events.map_changed = [](const std::vector<map::Change>&) {};
   const auto member = rig.control.join(host, who, std::move(events));
   const auto count =
-      api::UsageCount::make(host, *member, client::make_servers(host, cluster_key(), who.self));
+      mgmt::UsageCount::make(host, *member, client::make_servers(host, cluster_key(), who.self));
   for (const bool coded : {false, true}) {
     CAPTURE(coded);
     if (coded) rig.code(rig.source), rig.code(), rig.restart_leaders();
     rig.until([&] { return member->map().index == rig.control.map().index; });
-    std::optional<api::Usage> usage;
-    count->ask([&](const api::Usage& found) { usage = found; });
+    std::optional<mgmt::Usage> usage;
+    count->ask([&](const mgmt::Usage& found) { usage = found; });
     rig.until([&] { return usage.has_value(); });
     CHECK_EQ(usage->missing, "");
     CHECK_EQ(usage->held[rig.source], 16 * limits::block_bytes);

@@ -1,6 +1,6 @@
 // What volumes and snapshots are said to hold is what there is, and what deleting one is said to
 // free is what it frees.
-#include "mgmt/usage.h"
+#include "mgmt/planning/usage.h"
 
 #include "access/client/servers.h"
 #include "layer_rig.h"
@@ -20,7 +20,7 @@ struct UsageRig : LayerRig {
       if (count) count->map_changed();
     };
     member = control.join(host->host(), of_member, std::move(events));
-    count = api::UsageCount::make(
+    count = mgmt::UsageCount::make(
         host->host(), *member, client::make_servers(host->host(), cluster_key(), of_member.self));
     REQUIRE(world.run_until([&] { return member->map().index != 0; }, seconds(5)));
   }
@@ -28,16 +28,16 @@ struct UsageRig : LayerRig {
     count.reset();
     member.reset();
   }
-  api::Usage ask() {
+  mgmt::Usage ask() {
     const uint64_t index = control.map().index;
     REQUIRE(world.run_until([&] { return control.in_force(index); }, seconds(10)));
-    std::optional<api::Usage> found;
-    count->ask([&](const api::Usage& usage) { found = usage; });
+    std::optional<mgmt::Usage> found;
+    count->ask([&](const mgmt::Usage& usage) { found = usage; });
     REQUIRE(world.run_until([&] { return found.has_value(); }, seconds(20)));
     return *found;
   }
-  api::Usage whole() {
-    const api::Usage usage = ask();
+  mgmt::Usage whole() {
+    const mgmt::Usage usage = ask();
     REQUIRE_EQ(usage.missing, "");
     return usage;
   }
@@ -45,12 +45,12 @@ struct UsageRig : LayerRig {
     const auto found = bytes.find(id);
     return found == bytes.end() ? 0 : found->second / limits::block_bytes;
   }
-  static uint64_t all(const api::Usage& usage) {
+  static uint64_t all(const mgmt::Usage& usage) {
     uint64_t bytes = 0;
     for (const auto& [group, held] : usage.groups) bytes += held;
     return bytes / limits::block_bytes;
   }
-  uint64_t stored(const api::Usage& usage, VolumeId volume) {
+  uint64_t stored(const mgmt::Usage& usage, VolumeId volume) {
     return blocks(usage.held, map::layer_of(control.map(), volume));
   }
   // What deleted snapshots need not keep is given back.
@@ -58,7 +58,7 @@ struct UsageRig : LayerRig {
 
   io::SimHost* host = nullptr;
   std::unique_ptr<member::Member> member;
-  std::unique_ptr<api::UsageCount> count;
+  std::unique_ptr<mgmt::UsageCount> count;
 };
 
 }  // namespace
@@ -87,8 +87,8 @@ TEST_CASE("usage: sets that split during a count are counted once") {
     REQUIRE(rig.write(object * limits::blocks_per_object, 1).ok());
   rig.agree(map::WantSets{rig.group, 64});
   const uint64_t before = UsageRig::all(rig.whole());
-  std::optional<api::Usage> found;
-  rig.count->ask([&](const api::Usage& usage) { found = usage; });
+  std::optional<mgmt::Usage> found;
+  rig.count->ask([&](const mgmt::Usage& usage) { found = usage; });
   rig.agree(map::SplitSets{rig.group, 32, 32});
   REQUIRE(rig.world.run_until([&] { return found.has_value(); }, seconds(20)));
   CHECK_EQ(found->missing, "");
@@ -153,7 +153,7 @@ TEST_CASE("deleting anything frees what it was said to free") {
       if (rig.clients[1].volume_id == id) rig.end_client(rig.clients[1], Death::process);
       rig.control.detach(id, rig.clients[1].id);
       rig.sweep();
-      const api::Usage before = rig.whole();
+      const mgmt::Usage before = rig.whole();
       rig.agree(map::DeleteVolume{id});
       rig.sweep();
       const uint64_t left = rig.all(rig.whole());
@@ -170,7 +170,7 @@ TEST_CASE("what is counted is what the disks of the primaries hold, with holes")
   for (uint64_t block = 0; block < 8; ++block) REQUIRE(rig.write(block, 1 + block).ok());
   const VolumeId kept = rig.take(rig.source, "kept");
   rig.discard(0, 2, 3);
-  const api::Usage usage = rig.whole();
+  const mgmt::Usage usage = rig.whole();
   CHECK_EQ(rig.stored(usage, rig.source), 1);  // that they are holes
   CHECK_EQ(rig.blocks(usage.alone, kept), 3);
   CHECK_EQ(rig.all(usage), 9);
@@ -192,10 +192,10 @@ TEST_CASE("a set without a primary is named, and counted again once there is one
 TEST_CASE("who asks while a count runs is answered by the next one") {
   UsageRig rig;
   uint32_t first = 0, second = 0;
-  rig.count->ask([&](const api::Usage&) { ++first; });
+  rig.count->ask([&](const mgmt::Usage&) { ++first; });
   REQUIRE(rig.write(3, 3).ok());
   uint64_t seen = 0;
-  rig.count->ask([&](const api::Usage& usage) { ++second, seen = rig.all(usage); });
+  rig.count->ask([&](const mgmt::Usage& usage) { ++second, seen = rig.all(usage); });
   REQUIRE(rig.world.run_until([&] { return second == 1; }, seconds(10)));
   CHECK_EQ(first, 1);
   CHECK_EQ(seen, 1);

@@ -29,20 +29,18 @@ struct Guarded : Rig {
   static std::string word(const Result<api::Value>& answer) {
     return answer.ok() ? "ok" : std::string(code_name(answer.error().code()));
   }
-  std::string say(const std::string& json) {
-    return word(wait<Result<api::Value>>([&](auto give) { caller->link().ask(json, give); }));
-  }
+  std::string say(const std::string& json) { return word(wait(caller->link().ask(json))); }
   std::string ask(const char* verb, const std::string& snapshot, const std::string& more = "") {
-    return word(
-        wait<Result<api::Value>>([&](auto give) { caller->ask(verb, snapshot, more, give); }));
+    return word(wait(caller->ask(verb, snapshot, more)));
   }
   std::string stream(const Head& of, bool whole = true) {
-    return word(wait<Result<api::Value>>([&](auto give) {
-      replicate::Encoder encoder;
-      const auto sink = caller->link().sink(caller->link().ask(R"({"verb":"receive"})", give));
-      const auto begin = encoder.begin(of), end = encoder.end();
-      sink->write(begin, whole ? Bytes(end) : Bytes(), [](const Status&) {});
-    }));
+    auto answer = caller->link().ask(R"({"verb":"receive"})");
+    replicate::Encoder encoder;
+    const auto begin = encoder.begin(of), end = encoder.end();
+    auto sink = caller->link().sink(caller->link().last_question());
+    sink->write(begin, whole ? Bytes(end) : Bytes(), [](const Status&) {});
+    sink.reset();
+    return word(wait(std::move(answer)));
   }
   std::string name(const Head& of) {
     return say(fmt::format(R"({{"verb":"name","snapshots":["{}"]}})", of.snapshot));
@@ -157,7 +155,7 @@ TEST_CASE("a sender reaches nothing that is not shared with it") {
   Head clone = rig.head("clone");
   clone.base = secret;
   CHECK_EQ(rig.bring(clone), as_word(Code::stale));
-  const auto holdings = rig.wait<Result<Holdings>>([&](auto give) { rig.caller->have(give); });
+  const auto holdings = rig.wait(rig.caller->have());
   CHECK(holdings->snapshots == std::set{rig.identity(rig.point)});
 }
 
@@ -203,7 +201,7 @@ TEST_CASE("a flood ends at the bounds, and what is there stays") {
   for (int i = 0; i < 30; ++i) heavy.tags[fmt::format("t{}", i)] = std::string(200, 'x');
   CHECK_EQ(rig.bring(heavy), as_word(Code::refused));
 
-  for (int i = 0; i < 2; ++i) rig.caller->link().ask(R"({"verb":"receive"})", [](const auto&) {});
+  for (int i = 0; i < 2; ++i) (void)rig.caller->link().ask(R"({"verb":"receive"})");
   CHECK_EQ(rig.say(R"({"verb":"receive"})"), as_word(Code::transient));
   const std::string abandon =
       fmt::format(R"({{"verb":"abandon","snapshot":"{}"}})", heavy.snapshot);
@@ -211,7 +209,7 @@ TEST_CASE("a flood ends at the bounds, and what is there stays") {
   REQUIRE(rig.connect().ok());
   REQUIRE_EQ(rig.stream(Head{heavy.snapshot, "n", "", "", "work", block}, false),
              as_word(Code::closed));
-  for (int i = 0; i < 200; ++i) rig.caller->link().ask(abandon, [](const auto&) {});
+  for (int i = 0; i < 200; ++i) (void)rig.caller->link().ask(abandon);
   CHECK_EQ(rig.say(R"({"verb":"have"})"), as_word(Code::closed));
   rig.check_arrived();
 }

@@ -89,17 +89,31 @@ Result<api::Value> value_of(const sim::Management::Answer& answer) {
   return Error(kind == nullptr ? Code::timed_out : kind->code, answer.error + ": " + answer.text);
 }
 
-// As api::Client does.
-void insist(sim::Cluster& cluster, const sim::Management::Call& call,
-            const Gives<api::Value>& answered) {
-  cluster.management.call(call, 50, [&cluster, call, answered](const auto& answer) {
-    if (answer.error != api::names::try_again) return answered(value_of(answer));
-    cluster.world.at(
-        100ms,
-        [&cluster, again = std::make_shared<std::pair<sim::Management::Call, Gives<api::Value>>>(
-                       call, answered)] { insist(cluster, again->first, again->second); });
-  });
-}
+struct RigClient final : api::AsyncClient {
+  RigClient(Rig& rig_, bool is_receiver_) : rig(rig_), is_receiver(is_receiver_) {}
+
+  Task<Result<api::Value>> send(api::EncodedCall request) override {
+    if (rig.overtaking && request.is_post && is_receiver) {
+      SP_AWAIT_VALUE(const auto first, insist(*std::exchange(rig.overtaking, std::nullopt)));
+      CHECK(first.ok());
+    }
+    SP_AWAIT_RETURN(insist({request.is_post ? "POST" : "GET", request.path, request.json}));
+  }
+
+  // As api::Client does.
+  Task<Result<api::Value>> insist(sim::Management::Call request) {
+    while (true) {
+      auto answer = Task<sim::Management::Answer>::from_callback(
+          [&](auto resolve) { rig.cluster.management.call(request, 50, resolve); });
+      co_await answer;
+      if (answer.value().error != api::names::try_again) co_return value_of(answer.value());
+      SP_AWAIT_DONE(Task<>::from_callback([&](auto wake) { rig.cluster.world.at(100ms, wake); }));
+    }
+  }
+
+  Rig& rig;
+  bool is_receiver;
+};
 
 }  // namespace
 
@@ -117,13 +131,11 @@ Rig::Rig(uint64_t seed) : cluster(seed, quiet_setup()) {
       {care::config_key,
        "[volumecare]\nmode = primary\nremote = rome\n[policy:gold]\nevery = 15m\n"
        "last = 3\nobjective = 30m\n[template:*]\npolicy = no\n"}};
-  REQUIRE(wait<Status>([&](auto done) {
-            looker.home->write_bucket(care::config_bucket, policies, done);
-          }).ok());
+  REQUIRE(wait(looker.home->write_bucket(care::config_bucket, policies)).ok());
 }
 
 Rig::~Rig() {
-  running.reset();
+  running.cancel();
   caller.reset();
   server.reset();
 }
@@ -132,23 +144,12 @@ void Rig::join(Process& process) {
   client::StandaloneOptions options = cluster.standalone_options(cluster.nodes.back().id);
   options.instance = process.instance;
   options.timeout = 60s;
-  const auto api = [this, &process](const std::string& path, const std::optional<std::string>& json,
-                                    const Gives<api::Value>& answered) {
-    const sim::Management::Call call{json ? "POST" : "GET", path, json.value_or("")};
-    if (!overtaking || !json || &process != &receiver) return insist(cluster, call, answered);
-    insist(cluster, *std::exchange(overtaking, std::nullopt),
-           [this, call, answered](const Result<api::Value>& first) {
-             CHECK(first.ok());
-             insist(cluster, call, answered);
-           });
-  };
-  REQUIRE(wait<Status>([&](auto ready) {
-            process.home = Home::join(process.host->host(), options, api, ready);
-          }).ok());
+  process.client = std::make_unique<RigClient>(*this, &process == &receiver);
+  process.home = wait(Home::join(process.host->host(), options, *process.client)).value();
 }
 
 Status Rig::call(const std::string& path, const std::string& json) {
-  auto status = wait<Status>([&](auto done) { looker.home->post(path, json, done); });
+  auto status = wait(looker.home->change({path, true, json}));
   settle();
   return status;
 }
@@ -156,9 +157,7 @@ Status Rig::call(const std::string& path, const std::string& json) {
 void Rig::set_site(const std::string& name, const std::string& lines) {
   const Pairs site = {
       {name, fmt::format("[site:{}]\nid = {}\n{}\n", name, looker.home->id(), lines)}};
-  REQUIRE(wait<Status>([&](auto done) {
-            looker.home->write_bucket(api::sites_bucket, site, done);
-          }).ok());
+  REQUIRE(wait(looker.home->write_bucket(api::sites_bucket, site)).ok());
 }
 
 void Rig::create(const std::string& volume, uint64_t blocks, const char* template_name) {
@@ -169,9 +168,7 @@ void Rig::create(const std::string& volume, uint64_t blocks, const char* templat
 }
 
 std::unique_ptr<Attached> Rig::attach(const std::string& name, map::Rights rights) {
-  return wait<Result<std::unique_ptr<Attached>>>(
-             [&](auto give) { looker.home->attach(find(name)->id, rights, give); })
-      .value();
+  return wait(looker.home->attach(find(name)->id, rights)).value();
 }
 
 void Rig::write(const std::string& volume, uint64_t first, uint64_t count, uint8_t value) {
@@ -181,10 +178,10 @@ void Rig::write(const std::string& volume, uint64_t first, uint64_t count, uint8
   std::fill_n(content.begin() + static_cast<ptrdiff_t>(first), count, value);
   const auto attached = attach(volume, map::Rights::read_write);
   const std::vector<std::byte> bytes(count * block, std::byte{value});
-  REQUIRE(wait<Status>([&](auto done) {
+  REQUIRE(wait(Task<Status>::from_callback([&](auto done) {
             value == 0 ? attached->device().discard(first * block, bytes.size(), done)
                        : attached->device().write(first * block, bytes, done);
-          }).ok());
+          })).ok());
 }
 
 void Rig::resize(const std::string& volume, uint64_t blocks) {
@@ -225,7 +222,7 @@ void Rig::retain() {
 }
 
 void Rig::hang_up() {
-  running.reset();
+  running.cancel();
   caller.reset();
   settle();
   server.reset();
@@ -240,28 +237,24 @@ Status Rig::connect(uint64_t breaks_after) {
   back->reader = sender.host;
   server.emplace(
       *receiver.home, "berlin",
-      Pipes{std::make_unique<WireSource>(there), std::make_unique<WireSink>(*receiver.host, back)},
-      [back](const Status&) {
-        back->ended = true;
-        back->wake_soon();
-      });
-  SP_TRY(api::Site site,
-         wait<Result<api::Site>>([&](auto give) { sender.home->read_site("rome", give); }));
+      Pipes{std::make_unique<WireSource>(there), std::make_unique<WireSink>(*receiver.host, back)});
+  server->session().when_done([back] {
+    back->ended = true;
+    back->wake_soon();
+  });
+  SP_TRY(api::Site site, wait(sender.home->read_site("rome")));
   caller.emplace(
       *sender.home, std::move(site),
       Pipes{std::make_unique<WireSource>(back), std::make_unique<WireSink>(*sender.host, there)});
-  return wait<Status>([&](auto done) { caller->hello(done); });
+  return wait(caller->hello());
 }
 
-void Rig::start(RunOptions options) {
-  report.reset();
-  running.emplace(*caller, std::move(options), [this](Report made) { report = std::move(made); });
-}
+void Rig::start(RunOptions options) { running = send_backlog(*caller, std::move(options)); }
 
 Report Rig::finish() {
-  REQUIRE(cluster.world.run_until([this] { return report.has_value(); }, 20min));
+  REQUIRE(cluster.world.run_until([this] { return running.is_done(); }, 20min));
   settle();
-  return *report;
+  return running.value();
 }
 
 Report Rig::run(uint64_t breaks_after) {
@@ -273,9 +266,8 @@ Report Rig::run(uint64_t breaks_after) {
 void Rig::kill(Process& process) {
   process.host->kill(io::SimHost::Death::process);
   if (&process == &sender) {
-    running.reset();
+    running = Report();
     caller.reset();
-    report = Report();
   } else {
     server.reset();
   }
@@ -302,7 +294,9 @@ void Rig::check_arrived() {
         REQUIRE_EQ(row.size_bytes, wanted.size() * block);
         std::vector<std::byte> bytes(row.size_bytes), one(block);
         const auto attached = attach(row.name, map::Rights::read_only);
-        REQUIRE(wait<Status>([&](auto done) { attached->device().read(0, bytes, done); }).ok());
+        REQUIRE(wait(Task<Status>::from_callback([&](auto done) {
+                  attached->device().read(0, bytes, done);
+                })).ok());
         for (size_t i = 0; i < wanted.size(); ++i) {
           std::memset(one.data(), wanted[i], block);
           if (std::memcmp(one.data(), &bytes[i * block], block) != 0)

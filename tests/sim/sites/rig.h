@@ -19,6 +19,7 @@ class Rig {
   struct Process {
     io::SimHost* host = nullptr;
     uint8_t instance = 0;
+    std::unique_ptr<api::AsyncClient> client;
     std::unique_ptr<Home> home;
   };
 
@@ -53,20 +54,17 @@ class Rig {
   void check_arrived();
   void settle() { cluster.world.run_for(std::chrono::milliseconds(200)); }
 
-  template <class T, class Begin>
-  T wait(Begin begin) {
-    const auto result = std::make_shared<std::optional<T>>();
-    begin([result](T value) { result->emplace(std::move(value)); });
-    REQUIRE(cluster.world.run_until([&] { return result->has_value(); }, std::chrono::minutes(10)));
-    return std::move(**result);
+  template <class T>
+  T wait(Task<T> task) {
+    REQUIRE(cluster.world.run_until([&] { return task.is_done(); }, std::chrono::minutes(10)));
+    return task.take();
   }
 
   sim::Cluster cluster;
   Process sender, receiver, looker;
   std::optional<Server> server;
   std::optional<Caller> caller;
-  std::optional<Run> running;
-  std::optional<Report> report;
+  Task<Report> running;
   // Made just before the next change that the receiver asks of its cluster.
   std::optional<sim::Management::Call> overtaking;
 

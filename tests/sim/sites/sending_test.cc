@@ -277,9 +277,10 @@ TEST_CASE("a tag that is set twice at once keeps nobody waiting") {
   rig.create("a", 1);
   const VolumeId id = rig.find("a@" + rig.take("vm=1", {"a"}))->id;
   int good = 0;
+  io::TaskGroup changes;
   for (const char* value : {"1", "2", "3", "4", "5", "6"})
-    rig.sender.home->tag_snapshot(id, {{"t", value}},
-                                  [&good](const Status& set) { good += set.ok() ? 1 : 0; });
+    changes.add(rig.sender.home->tag_snapshot(id, {{"t", value}}),
+                [&good](const Status& set) { good += set.ok() ? 1 : 0; });
   rig.cluster.world.run_for(5s);
   CHECK_EQ(good, 6);
 }
@@ -428,9 +429,9 @@ TEST_CASE("a long run tries a machine again that has failed, and says that the s
   rig.set_site("rome", "bandwidth = 64k");
   REQUIRE(rig.connect().ok());
   int heard = 0;
-  rig.start({.heard = [&heard](const Done& done) {
+  rig.start({.heard = [&heard]() -> Task<> {
     ++heard;
-    done({});
+    return Nothing();
   }});
   rig.cluster.world.run_for(1min);
   CHECK(heard > 0);
@@ -446,13 +447,7 @@ TEST_CASE("digests are equal for equal content however it came to be, and for no
   Rig rig;
   const auto digest = [&rig](const char* volume) {
     const VolumeId id = rig.find(volume + ("@" + rig.take("vm=1", {volume})))->id;
-    std::optional<Digesting> digesting;
-    return rig
-        .wait<Result<std::string>>([&](auto give) {
-          digesting.emplace(
-              *rig.looker.home, id, [] {}, give);
-        })
-        .value();
+    return rig.wait(digest_of(*rig.looker.home, id, [] {})).value();
   };
   rig.create("a", 10);
   rig.create("b", 10);

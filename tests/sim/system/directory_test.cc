@@ -80,11 +80,12 @@ TEST_CASE("directory: a rebuilt registrar does not answer before it has all keys
 TEST_CASE("directory: a claim still holds after a change of members") {
   DirectoryRig rig(3, false);
   rig.join(1);
-  auto claim = rig.active_service(1)->service->api().core().publisher->claim("taken");
+  auto claim =
+      rig.active_service(1)->service->api().core().shared<mgmt::Publisher>().claim("taken");
   rig.join(2);
   rig.until_filled();
   REQUIRE_FALSE(rig.ask(2, DirectoryRig::creation("taken")).ok());
-  claim.reset();
+  claim = {};
   rig.create(2, "taken");
 }
 

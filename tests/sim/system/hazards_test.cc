@@ -121,6 +121,36 @@ TEST_CASE("the status names a volume that is handed over to a copy that cannot b
   CHECK_NE(status.find("disk cannot be used until cluster 'm1' takes over"), std::string::npos);
 }
 
+TEST_CASE("a stuck move to another template gives up its place and its attachments") {
+  SystemRig rig(45, 2, setup_with_two_disks());
+  SystemRig::ok(
+      rig.post(0, "PlacementGroupUpdate/second",
+               fmt::format(R"({{"addDisks":[{}]}})", rig.member(0).node(1).server->disks.at(1))));
+  SystemRig::ok(
+      rig.post(0, "VolumeTemplateCreate", R"({"name":"new","placeAll":"second","replication":1})"));
+  const auto disk = rig.use(0, rig.create(0, "disk"));
+  const std::vector<std::string> stuck{"first", "second", "third"};
+  for (const std::string& name : stuck) {
+    const std::string id = rig.create(0, name);
+    for (const size_t host : {0, 1}) SystemRig::ok(rig.reassign(host, id, "rw"));
+    SystemRig::ok(rig.post(0, "SpVolumeMove/" + name, R"({"template":"new"})"));
+  }
+  SystemRig::ok(rig.post(0, "SpVolumeMove/disk", R"({"template":"new"})"));
+  CHECK(shows_reason(rig, "other moves come first"));
+  rig.until([&] { return rig.map(0).moves.size() == stuck.size(); });
+  rig.verify(disk);
+  CHECK(shows_reason(rig, "at several clients"));
+  CHECK_NE(api::to_json(SystemRig::ok(rig.get(0, "SpJobs"))).find("at several clients"),
+           std::string::npos);
+  const VolumeId copy = rig.map(0).moves.begin()->second.copy;
+  rig.until([&] {
+    return std::ranges::none_of(rig.map(0).attachments,
+                                [copy](const auto& row) { return row.second.volume == copy; });
+  });
+  for (const std::string& name : stuck) SystemRig::ok(rig.reassign(1, name, "detach"));
+  rig.until([&] { return rig.map(0).moves.empty(); });
+}
+
 TEST_CASE("a move that gave its place to others continues where it was") {
   constexpr uint64_t filled_bytes = 20u << 20;
   SystemRig rig(43, 2, SystemRig::setup_of(1));
@@ -132,8 +162,7 @@ TEST_CASE("a move that gave its place to others continues where it was") {
   SystemRig::ok(rig.move(0, id, 1, R"(,"bw":524288)"));
   const map::MoveId move = rig.map(0).departures.begin()->first;
   const auto position = [&] {
-    const auto& positions =
-        rig.active_service(0)->service->api().core().departures.at(move).positions;
+    const auto& positions = departures_of(*rig.active_service(0)).at(move).positions;
     return positions.contains(large) ? positions.at(large) : 0;
   };
   rig.pass(1s);

@@ -19,9 +19,10 @@ TEST_CASE("a name that two members had one after the other has not existed twice
   SystemRig rig(8, 3, SystemRig::setup_of(1));
   rig.create(0, "reused");
   // A claim that fails lists the name for member 1 too. Member 0 then asks that member about it.
-  auto claim = rig.active_service(1)->service->api().core().publisher->claim("reused");
+  auto claim =
+      rig.active_service(1)->service->api().core().shared<mgmt::Publisher>().claim("reused");
   delay_next(rig, "has");
-  claim.reset();
+  claim = {};
   SystemRig::ok(rig.post(0, "VolumeDelete/reused"));
   rig.create(1, "reused");
   rig.pass(2s);

@@ -20,7 +20,7 @@ struct MemberNet {
   std::map<std::string, uint64_t> counts;      // of requests, by the last part of their path
 };
 
-class SimLinks final : public api::MemberLinks {
+class SimLinks final : public mgmt::MemberLinks {
  public:
   SimLinks(MemberNet& net, io::SimHost& own)
       : net_(net), own_(own), world_(net.clusters[0]->world) {}
@@ -28,7 +28,8 @@ class SimLinks final : public api::MemberLinks {
     for (const auto& [number, call] : open_) call->links = nullptr;
   }
 
-  uint64_t ask(api::MemberQuestion question, std::function<void(api::MemberAnswer)> done) override {
+  uint64_t ask(mgmt::MemberQuestion question,
+               std::function<void(mgmt::MemberAnswer)> done) override {
     const std::string& path = question.request.path;
     const std::string step = path.substr(path.rfind('/') + 1);
     ++net_.counts[step];
@@ -60,12 +61,12 @@ class SimLinks final : public api::MemberLinks {
   }
 
  private:
-  using Outcome = api::MemberAnswer::Outcome;
+  using Outcome = mgmt::MemberAnswer::Outcome;
   struct Call {
     SimLinks* links = nullptr;  // null: the caller waits no more
     uint64_t number = 0;
-    api::MemberQuestion question;
-    std::function<void(api::MemberAnswer)> done;
+    mgmt::MemberQuestion question;
+    std::function<void(mgmt::MemberAnswer)> done;
     Management::Process* target = nullptr;
   };
   // Destroyed unanswered with the service that dies, which resets the connection.
@@ -91,10 +92,10 @@ class SimLinks final : public api::MemberLinks {
     return nullptr;
   }
 
-  static void end(Call& call, api::MemberAnswer answer) {
+  static void end(Call& call, mgmt::MemberAnswer answer) {
     SimLinks* const links = std::exchange(call.links, nullptr);
     if (links == nullptr) return;
-    const auto both = std::make_shared<std::pair<decltype(call.done), api::MemberAnswer>>(
+    const auto both = std::make_shared<std::pair<decltype(call.done), mgmt::MemberAnswer>>(
         std::move(call.done), std::move(answer));
     if (links->own_.alive())
       links->own_.post(links->lifetime_.guard([both] { both->first(std::move(both->second)); }));

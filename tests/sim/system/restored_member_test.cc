@@ -61,7 +61,7 @@ TEST_CASE("a volume arrives whole in a member that has gone back in time during 
   rig.pass(1s);
   const auto until_copied = [&](uint64_t bytes) {
     rig.until([&] {
-      const auto& news = rig.active_service(0)->service->api().core().departures.begin()->second;
+      const auto& news = departures_of(*rig.active_service(0)).begin()->second;
       return news.positions.contains(large) && news.positions.at(large) >= bytes;
     });
   };

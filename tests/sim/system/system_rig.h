@@ -11,10 +11,16 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
 #include "member_links.h"
+#include "mgmt/requests/core.h"
+#include "mgmt/system/move_progress.h"
 #include "platform/base/probe.h"
 #include "platform/base/spoil.h"
 
 namespace sp::sim {
+
+inline const auto& departures_of(const sim::Management::Process& process) {
+  return process.service->api().core().shared<mgmt::MoveProgress>().departures;
+}
 
 // How often each thing has happened, so that a reader sees what the runs have covered.
 using Tally = std::map<std::string, uint64_t>;
@@ -266,8 +272,7 @@ class SystemRig {
                             now.departures.size(), now.forwards.size());
       for (Management::Process& process : member(i).management.processes()) {
         if (!process.up || now.departures.empty()) continue;
-        for (const auto& [id, news] : process.service->api().core().departures)
-          text += news.waits_for;
+        for (const auto& [id, news] : departures_of(process)) text += news.waits_for;
       }
     }
     return text;

@@ -6,8 +6,8 @@
 #include "schema.h"
 
 using namespace sp;
-using namespace sp::api;
-using namespace sp::api::test;
+using namespace sp::mgmt;
+using namespace sp::mgmt::test;
 
 namespace {
 

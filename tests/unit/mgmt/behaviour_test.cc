@@ -6,8 +6,8 @@
 #include "checks.h"
 
 using namespace sp;
-using namespace sp::api;
-using namespace sp::api::test;
+using namespace sp::mgmt;
+using namespace sp::mgmt::test;
 using namespace std::chrono_literals;
 
 TEST_CASE("a request without the right token learns nothing, not even which calls there are") {

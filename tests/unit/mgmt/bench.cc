@@ -3,7 +3,7 @@
 
 #include "fake_member.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 using namespace std::chrono_literals;
 
@@ -38,4 +38,4 @@ std::string Bench::error(const std::string& method, const std::string& path,
   return (*value)["error"]["name"].text_or_empty();
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -5,8 +5,9 @@
 #include <string_view>
 
 #include "fake_member.h"
+#include "mgmt/planning/api_names.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 inline bool mentions(const Response& response, std::string_view part) {
   return response.body.find(part) != std::string::npos;
@@ -21,4 +22,4 @@ const T& last_command(const Bench& bench) {
   return *command;
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -2,8 +2,9 @@
 // template "t2" on disk sets of its own.
 #pragma once
 #include "checks.h"
+#include "mgmt/planning/api_names.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 struct DriverBench : Bench {
   DriverBench() {
@@ -31,4 +32,4 @@ struct DriverBench : Bench {
   Value shown(const std::string& name) { return data("GET", "Volume/" + name).elements().at(0); }
 };
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -4,8 +4,8 @@
 #include "driver_bench.h"
 
 using namespace sp;
-using namespace sp::api;
-using namespace sp::api::test;
+using namespace sp::mgmt;
+using namespace sp::mgmt::test;
 
 TEST_CASE("prefixes that name clusters mean this one") {
   DriverBench bench;

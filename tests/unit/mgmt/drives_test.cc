@@ -4,7 +4,7 @@
 #include "fake_member.h"
 
 using namespace sp;
-using namespace sp::api::test;
+using namespace sp::mgmt::test;
 
 namespace {
 

@@ -1,7 +1,7 @@
 // Erasure coding through the API: its call, its figures, and what sp-status finds.
 #include "checks.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 namespace {
 
@@ -175,4 +175,4 @@ TEST_CASE("a disk that holds nothing but a column may not be pulled") {
   CHECK(bench.finds("disk 101 is empty, and may be pulled"));
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

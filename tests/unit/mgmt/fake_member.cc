@@ -3,7 +3,7 @@
 #include "consensus/state/apply.h"
 #include "platform/base/assert.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 using namespace std::chrono_literals;
 
@@ -179,4 +179,4 @@ std::shared_ptr<std::optional<Response>> Bench::start(const std::string& method,
   return answer;
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

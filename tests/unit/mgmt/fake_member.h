@@ -7,11 +7,11 @@
 
 #include "api/value.h"
 #include "cluster/member/member.h"
-#include "mgmt/api.h"
-#include "mgmt/usage.h"
+#include "mgmt/planning/usage.h"
+#include "mgmt/requests/api.h"
 #include "platform/io/sim/world.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 class FakeMember : public member::Member {
  public:
@@ -99,4 +99,4 @@ struct Bench {
   std::unique_ptr<Api> api;
 };
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

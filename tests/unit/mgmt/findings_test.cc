@@ -7,7 +7,7 @@
 #include "mgmt/status/parts.h"
 
 using namespace sp;
-using namespace sp::api::test;
+using namespace sp::mgmt::test;
 
 namespace {
 
@@ -192,8 +192,8 @@ TEST_CASE("without a quorum the status says what the beacon knows of the others"
   CHECK(look(bench).count("critical NO-QUORUM no quorum") == 1);
   const auto find = [](Code code) {
     api::Findings findings;
-    api::find_why_no_quorum(sample_map(), Error(code, "beacon of node 2 at 10.0.0.2:1: refused"),
-                            findings);
+    mgmt::find_why_no_quorum(sample_map(), Error(code, "beacon of node 2 at 10.0.0.2:1: refused"),
+                             findings);
     REQUIRE(findings.all().size() == 1);
     return findings.all().front();
   };

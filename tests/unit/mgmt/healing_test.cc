@@ -8,7 +8,7 @@
 #include "cluster/map/heal_rules.h"
 #include "state_bench.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 namespace {
 
@@ -650,4 +650,4 @@ TEST_CASE("healing: it can be kept off while the level is raised, and so can spl
   CHECK(bench.member.row.cluster.splitting_off);
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

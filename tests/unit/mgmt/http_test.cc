@@ -20,7 +20,7 @@
 #include "platform/io/linux/real_host.h"
 
 using namespace sp;
-using namespace sp::api;
+using namespace sp::mgmt;
 using namespace std::chrono_literals;
 
 namespace {

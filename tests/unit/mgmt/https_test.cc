@@ -14,7 +14,7 @@
 #include "platform/base/units.h"
 
 using namespace sp;
-using namespace sp::api;
+using namespace sp::mgmt;
 
 namespace {
 

@@ -7,7 +7,7 @@
 #include "backup/volumecare/run.h"
 #include "fake_member.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 using namespace std::chrono_literals;
 
@@ -40,8 +40,15 @@ struct LateBench : Bench {
   }
 };
 
+std::string members_with(const std::string& id, const std::string& state = "active") {
+  return fmt::format(R"([{{"clusterId":"own","own":true,"state":"active"}},)"
+                     R"({{"clusterId":"{}","own":false,"state":"{}"}}])",
+                     id, state);
+}
+
 // Runs of VolumeCare, by a clock of their own.
-struct CaringBench : LateBench, keeper::Line {
+struct CaringBench : LateBench, sp::api::AsyncClient, keeper::Process {
+  using LateBench::call;
   explicit CaringBench(uint32_t level) : LateBench(level) {
     data("POST", "KV/Create/volumecare");
     keep_last(1);
@@ -62,11 +69,9 @@ struct CaringBench : LateBench, keeper::Line {
   // `meanwhile`: between its look and its deletion.
   keeper::Report run(std::function<void()> meanwhile = nullptr) {
     ahead_ms += 3'600'000;
-    std::optional<keeper::Report> report;
-    keeper::Run running(*this, {});
-    running.start([&](keeper::Report made) { report = std::move(made); });
-    while (!report) {
-      REQUIRE(world.run_until([&] { return report || asked; }, 1min));
+    Task<keeper::Report> running = keeper::run_policies(*this, *this, {});
+    while (running.is_pending()) {
+      REQUIRE(world.run_until([&] { return running.is_done() || asked; }, 1min));
       if (!asked) continue;
       const auto [request, done] = *std::exchange(asked, std::nullopt);
       if (meanwhile && request.path == "SpPurge") std::exchange(meanwhile, nullptr)();
@@ -82,28 +87,33 @@ struct CaringBench : LateBench, keeper::Line {
         done(parse_json(moving));
         continue;
       }
-      Response answer = call(request.changes ? "POST" : "GET", request.path, request.json);
+      Response answer = call(request.is_post ? "POST" : "GET", request.path, request.json);
       if (other_members && request.path == "SpStatus")
         answer.body.insert(answer.body.find(R"("cluster":)"),
                            R"("system":{"members":)" + members + "},");
+      if (request.path == damaged_call)
+        answer.body.insert(answer.body.rfind(lost_member + "\":"), "x");
       const Value body = parse_json(answer.body).value();
       if (answer.status == 200)
         done(body["data"]);
       else
         done(Error(error_kind(body["error"]["name"].text_or_empty())->code, answer.body));
     }
-    CHECK_EQ(report->ended_by ? report->ended_by->message() : "", "");
-    if (!refuses_tags) CHECK_EQ(report->problems.empty() ? "" : report->problems[0].text, "");
-    return *report;
+    keeper::Report report = running.take();
+    if (damaged_call.empty()) CHECK_EQ(report.ended_by ? report.ended_by->message() : "", "");
+    if (!refuses_tags) CHECK_EQ(report.problems.empty() ? "" : report.problems[0].text, "");
+    return report;
   }
   size_t left_of_first() const {
     return member.row.volumes.count(first_point[0]) + member.row.volumes.count(first_point[1]);
   }
 
-  using Answered = std::function<void(Result<Value>)>;
-  void ask(keeper::Call request, Answered done) override { asked.emplace(request, done); }
-  void pause(io::Duration length, std::function<void()> then) override {
-    world.at(length, [box = std::make_shared<std::function<void()>>(then)] { (*box)(); });
+  using Answered = Resolver<Result<Value>>;
+  Task<Result<Value>> send(sp::api::EncodedCall request) override {
+    return Task<Result<Value>>::from_callback([&](auto done) { asked.emplace(request, done); });
+  }
+  Task<> pause(io::Duration length) override {
+    return Task<>::from_callback([&](auto wake) { world.at(length, wake); });
   }
   std::string self() const override { return "test"; }
   bool has_ended(const std::string&) const override { return false; }
@@ -112,11 +122,12 @@ struct CaringBench : LateBench, keeper::Line {
 
   int64_t ahead_ms = 0;
   bool refuses_tags = false;
-  std::optional<std::pair<keeper::Call, Answered>> asked;
+  std::string damaged_call, lost_member;  // that its answer lacks
+  std::optional<std::pair<sp::api::EncodedCall, Answered>> asked;
   std::vector<VolumeId> first_point;
   // Makes the cluster look like a member of a system, and answers for that system.
   std::function<Result<Value>(const std::string& path)> other_members;
-  std::string members = R"([{"clusterId":"own"},{"clusterId":"b"}])";
+  std::string members = members_with("b");
   std::string moving = "[]";
 };
 
@@ -126,6 +137,7 @@ struct MovedBench : CaringBench {
     keep_last(3);
     const Value before = data("GET", "Volume/a").elements().at(0);
     row = fmt::format(R"([{{"globalId":"b.b.x","clusterId":"b","creationTimestamp":1,)"
+                      R"("visibleVolumeId":1,"name":"a","templateName":"t3","size":4096,)"
                       R"("tags":{{"vc-id":"{}","vc-born":"{}"}}}}])",
                       before["globalId"].text_or_empty(),
                       before["creationTimestamp"].integer_or_zero());
@@ -303,8 +315,7 @@ TEST_CASE("a machine counts as deleted only when no member of the system has a v
   CaringBench bench(map::level_of_premises);
   bench.keep_last(3);
   const Value first_a = bench.data("GET", "Volume/a");
-  bench.members = fmt::format(R"([{{"clusterId":"own"}},{{"clusterId":"{}"}}])",
-                              first_a.elements().at(0)["clusterId"].text_or_empty());
+  bench.members = members_with(first_a.elements().at(0)["clusterId"].text_or_empty());
   bench.data("POST", "VolumeDelete/a");
   bench.data("POST", "VolumeCreate",
              R"({"name":"a","template":"t3","size":4096,"tags":{"cvm":"1","vc-policy":"p"}})");
@@ -340,7 +351,7 @@ TEST_CASE("the volumes of a member that has left do not count as deleted") {
   for (const std::string state : {"joining", "leaving", "forgotten"}) {
     SUBCASE(state.c_str()) {
       bench.leave();
-      bench.members = R"([{"clusterId":"own"},{"clusterId":"b","state":")" + state + R"("}])";
+      bench.members = members_with("b", state);
     }
   }
   SUBCASE("after the volume was deleted and undeleted") {
@@ -381,6 +392,29 @@ TEST_CASE("a deleted volume that no other member ever had is not sought in each 
   CHECK_EQ(questions, 0);
 }
 
+TEST_CASE("retention deletes nothing if an answer lacks a required member") {
+  CaringBench bench(map::level_of_premises);
+  bench.keep_last(2);
+  bench.run();
+  bench.keep_last(1);
+  for (const auto& [call, member] : {std::pair{"VolumesList", "tags"},
+                                     {"VolumesList", "globalId"},
+                                     {"SnapshotsList", "tags"},
+                                     {"SnapshotsList", "visibleVolumeId"},
+                                     {"SpStatus", "dueTime"},
+                                     {"KV/List/volumecare", "version"}}) {
+    bench.damaged_call = call;
+    bench.lost_member = member;
+    const keeper::Report report = bench.run();
+    REQUIRE(report.ended_by);
+    CHECK_NE(report.ended_by->message().find(bench.lost_member + " is missing"), std::string::npos);
+    CHECK(report.deleted.empty());
+    CHECK_EQ(bench.left_of_first(), 2);
+  }
+  bench.damaged_call.clear();
+  CHECK_EQ(bench.run().deleted.size(), 2);
+}
+
 TEST_CASE("retention spares the recovery point that a move copies") {
   CaringBench bench(map::level_of_premises);
   bench.other_members = [](const std::string&) -> Result<Value> {
@@ -395,4 +429,4 @@ TEST_CASE("retention spares the recovery point that a move copies") {
   CHECK_EQ(bench.run().deleted.size(), 2);
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

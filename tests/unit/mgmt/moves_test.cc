@@ -1,9 +1,11 @@
 // Calls about where volumes are, and about limits of all volumes of a template.
 #include "checks.h"
+#include "mgmt/requests/core.h"
+#include "mgmt/system/move_progress.h"
 
 using namespace sp;
-using namespace sp::api;
-using namespace sp::api::test;
+using namespace sp::mgmt;
+using namespace sp::mgmt::test;
 
 TEST_CASE("a volume moves to a template by either call, and what it waits for is told") {
   Bench bench;
@@ -27,9 +29,10 @@ TEST_CASE("a volume moves to a template by either call, and what it waits for is
   CHECK(moving()[0]["templateName"].text_or_empty() == "other");
   CHECK(moving()[0]["phase"].text_or_empty() == "copying");
   CHECK(moving()[0]["waitsFor"].text_or_empty().empty());
-  bench.api->move_waits(alpha, "the moon");
+  auto& moves = bench.api->core().shared<MoveProgress>().moves;
+  moves[alpha].waits_for = "the moon";
   CHECK(moving()[0]["waitsFor"].text_or_empty() == "the moon");
-  bench.api->move_waits(alpha, "");
+  moves.erase(alpha);
   CHECK(moving()[0]["waitsFor"].text_or_empty().empty());
   bench.data("POST", "SpVolumeMoveCancel/alpha");
   CHECK(moving().empty());

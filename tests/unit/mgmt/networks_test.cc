@@ -5,7 +5,7 @@
 #include "mgmt/status/network_matrix.h"
 #include "unit/mgmt/fake_member.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 namespace {
 
 using wire::WayState;
@@ -147,4 +147,4 @@ TEST_CASE("a network is drained only if each two nodes have another good one") {
 }
 
 }  // namespace
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -2,12 +2,12 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
-#include "mgmt/audit.h"
-#include "mgmt/gate.h"
+#include "mgmt/requests/audit.h"
+#include "mgmt/requests/gate.h"
 #include "platform/base/client_id.h"
 #include "state_bench.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 using namespace std::chrono_literals;
 
@@ -285,4 +285,4 @@ TEST_CASE("two tokens are valid at a time, and wrong ones cannot flood the log")
   CHECK_EQ(lines.all.back(), "mgmt: wrong token from=10.0.0.3 requests=2");
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

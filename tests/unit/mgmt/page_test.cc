@@ -8,12 +8,12 @@
 #include "api/fields.h"
 #include "checks.h"
 #include "mgmt/calls/page.h"
+#include "mgmt/calls/series_fetch.h"
 #include "mgmt/http/page.h"
-#include "mgmt/series_fetch.h"
 
 using namespace sp;
-using namespace sp::api;
-using namespace sp::api::test;
+using namespace sp::mgmt;
+using namespace sp::mgmt::test;
 using namespace std::chrono_literals;
 
 namespace {

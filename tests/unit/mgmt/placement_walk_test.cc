@@ -5,11 +5,11 @@
 #include <cstdlib>
 
 #include "cluster/map/heal_rules.h"
-#include "mgmt/split_plan.h"
+#include "mgmt/planning/split_plan.h"
 #include "platform/io/random.h"
 #include "state_bench.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 namespace {
 
 class PlacementWalk : StateBench {
@@ -162,4 +162,4 @@ TEST_CASE("every disk set keeps a place through random changes of placement") {
   }
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -3,10 +3,10 @@
 
 #include "api/findings.h"
 #include "fake_member.h"
-#include "mgmt/status/planned_warnings.h"
+#include "mgmt/planning/planned_warnings.h"
 #include "schema.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 namespace {
 
@@ -158,6 +158,24 @@ TEST_CASE("a plan evens disks out, can be applied as it was shown, and cancelled
   CHECK(bench.error("GET", "SpBalancePlan", R"({"template":"none"})") == "objectDoesNotExist");
 }
 
+TEST_CASE("an empty or malformed plan is not replaced by a new one") {
+  Full bench;
+  const size_t before = bench.member.commands.size();
+  CHECK_EQ(bench.data("POST", "SpBalanceApply", R"({"sets":[]})")["sets"].integer_or_zero(), 0);
+  CHECK(bench.error("POST", "SpBalanceApply", R"({"sets":"x"})") == "invalidParam");
+  CHECK_EQ(bench.member.commands.size(), before);
+}
+
+TEST_CASE("a plan with a group, set or disk that does not exist does not end the service") {
+  Full bench;
+  for (const std::string set :
+       {R"("group":77,"set":0,"after":[101,200,300])",
+        R"("group":1,"set":999,"after":[101,200,300])",
+        R"("group":1,"set":0,"after":[777,200,300])", R"("group":1,"set":0,"after":[])"})
+    CHECK(bench.error("POST", "SpBalanceApply",
+                      R"({"sets":[{"before":[100,200,300],)" + set + "}]}") != "");
+}
+
 TEST_CASE("status says once what is planned, and that it takes longer") {
   map::Map map = sample_map();
   map.maintenance[3] = {3, "memory", 1'000'000, 4'600'000};
@@ -211,4 +229,4 @@ TEST_CASE("a node in maintenance is told of once, and its cluster is well") {
   CHECK(warnings().find("NODE-DOWN") != std::string::npos);
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

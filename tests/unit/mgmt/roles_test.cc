@@ -3,10 +3,10 @@
 
 #include "api/fields.h"
 #include "cluster/map/tenant_rules.h"
-#include "mgmt/calls.h"
+#include "mgmt/service/dispatch.h"
 #include "token_bench.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 namespace {
 
 // These lists repeat the rows on purpose. To open a call to drivers, tenants or hosts, add it here.
@@ -263,4 +263,4 @@ TEST_CASE("a driver's token has no side door to the rights of an administrator")
   CHECK(bench.outcome(driver, "GET Snapshot/a") == "ok");
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -2,11 +2,11 @@
 #include <fmt/format.h>
 
 #include "cluster/map/group_placement.h"
-#include "mgmt/forecast.h"
-#include "mgmt/holdings.h"
+#include "mgmt/planning/forecast.h"
+#include "mgmt/planning/holdings.h"
 #include "state_bench.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 namespace {
 
@@ -272,4 +272,4 @@ TEST_CASE("the forecast keeps the shares that balancing has chosen, as placement
   CHECK(different == 0);
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

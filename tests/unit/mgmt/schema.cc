@@ -5,7 +5,7 @@
 
 #include "platform/base/units.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 namespace {
 
@@ -337,4 +337,4 @@ std::string differs(const Value& value, std::string_view type, const std::string
   return good ? "" : where + " is not of type " + std::string(type);
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

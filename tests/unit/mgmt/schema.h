@@ -9,10 +9,11 @@
 #include <string_view>
 
 #include "api/value.h"
+#include "mgmt/planning/api_names.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 // Empty, or where and how `value` differs from `type`.
 std::string differs(const Value& value, std::string_view type, const std::string& where = "data");
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

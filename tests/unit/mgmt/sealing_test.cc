@@ -1,10 +1,10 @@
 // Sealed secrets of hosts, with the real state and real keys: who can open them, and when.
-#include "mgmt/sealing.h"
+#include "mgmt/planning/sealing.h"
 
 #include "cluster/map/host_secrets.h"
 #include "unit/consensus/state/world.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 namespace {
 
 struct SealingWorld {
@@ -90,4 +90,4 @@ TEST_CASE("sealing: a secret that is damaged, or is another host's, does not ope
 }
 
 }  // namespace
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

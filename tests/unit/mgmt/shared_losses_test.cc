@@ -1,7 +1,7 @@
 // Data whose last copies are on several failed disks is in the list of no single disk.
 #include "checks.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 namespace {
 
@@ -56,4 +56,4 @@ TEST_CASE("the preview of a loss has the coded data that three failed disks take
   CHECK(bench.data("GET", "SpDiskSharedLosses/300")["ranges"].elements().empty());
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

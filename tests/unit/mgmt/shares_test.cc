@@ -3,7 +3,7 @@
 #include "cluster/map/share_options.h"
 #include "target_bench.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 namespace {
 
@@ -150,4 +150,4 @@ TEST_CASE_FIXTURE(ShareBench, "what cannot be a share is refused with what to do
   CHECK_REFUSED(refusal("SpShareMove/home", "{'node':9}"), "objectDoesNotExist", "node 9");
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -6,7 +6,7 @@
 #include "api/fields.h"
 #include "checks.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 namespace {
 
 constexpr char bridge_to_rome[] =
@@ -187,4 +187,4 @@ TEST_CASE("a snapshot that a site has never got is not taken for the backup with
 }
 
 }  // namespace
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

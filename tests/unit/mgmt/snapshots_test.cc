@@ -5,12 +5,12 @@
 #include <algorithm>
 
 #include "checks.h"
-#include "mgmt/snapshot_names.h"
-#include "mgmt/views.h"
+#include "mgmt/planning/snapshot_names.h"
+#include "mgmt/planning/views.h"
 
 using namespace sp;
-using namespace sp::api;
-using namespace sp::api::test;
+using namespace sp::mgmt;
+using namespace sp::mgmt::test;
 using namespace std::chrono_literals;
 
 namespace {

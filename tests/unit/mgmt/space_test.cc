@@ -4,7 +4,7 @@
 #include "cluster/map/lineage.h"
 #include "fake_member.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 namespace {
 
@@ -106,4 +106,4 @@ TEST_CASE("a count that is not whole is not taken for the whole") {
   CHECK_FALSE(bench.data("GET", "VolumesGetStatus")["alpha"].is_null());
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -1,11 +1,11 @@
 // Splitting through the API: its calls, its finding, and the steps that management proposes.
 #include "cluster/map/split_rules.h"
-#include "mgmt/forecast.h"
-#include "mgmt/split_plan.h"
-#include "mgmt/views.h"
+#include "mgmt/planning/forecast.h"
+#include "mgmt/planning/split_plan.h"
+#include "mgmt/planning/views.h"
 #include "state_bench.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 namespace {
 
 struct SplitBench : StateBench {
@@ -188,4 +188,4 @@ TEST_CASE("coded sets go back to copies for a split only where that fits") {
   CHECK(bench.step().command->count == 0);
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

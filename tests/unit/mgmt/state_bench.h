@@ -2,9 +2,10 @@
 // in placement group "ssd", template "t" on them, and an hour of trash.
 #pragma once
 #include "checks.h"
+#include "mgmt/planning/api_names.h"
 #include "unit/consensus/state/world.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 struct StateBench : Bench {
   explicit StateBench(uint32_t level = 9, Access access = {}) {
@@ -72,4 +73,4 @@ struct StateBench : Bench {
   state::test::World agreed{4, 64};
 };
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -4,12 +4,12 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
 #include "mgmt/http/member_links.h"
-#include "mgmt/system/forms.h"
+#include "mgmt/planning/forms.h"
 #include "mgmt/system/passing.h"
 #include "mgmt/system/peers.h"
 #include "token_bench.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 namespace {
 
@@ -20,6 +20,11 @@ constexpr ClusterId id_of_b = 0xb0b, id_of_c = 0xc0c;
 // Not what the management services say to each other by themselves.
 bool is_call(const MemberQuestion& question) {
   return !question.is_brief && question.request.path.find("SpSystemStep/") == std::string::npos;
+}
+
+template <class T>
+std::string packed(const T& value) {
+  return Packed<T>{value}.to_text();
 }
 
 struct ScriptedLinks : MemberLinks {
@@ -140,8 +145,11 @@ struct SettledBench : SystemBench {
     }
     if (path.ends_with("/entries"))
       return fmt::format(R"({{"entries":"{}"}})", packed(entries[*read_hex(json["key"])]));
-    if (path.ends_with("/has")) return R"({"answers":[{"state":"here","id":"x"}]})";
-    return fmt::format(R"({{"rows":"{}"}})", packed(std::map<uint64_t, uint64_t>()));
+    if (path.ends_with("/has"))
+      return R"({"epoch":"0000000000000000","index":1,"answers":[{"state":"here","id":"x"}]})";
+    if (path.ends_with("/guests")) return "[]";
+    if (path.ends_with("/departure")) return about_departure;
+    return fmt::format(R"({{"rows":"{}","next":0}})", packed(std::map<uint64_t, uint64_t>()));
   }
 
   // The name of each error, or an empty text, is counted in `ended`.
@@ -169,6 +177,7 @@ struct SettledBench : SystemBench {
   std::map<std::string, int> ended;
   std::set<ClusterId> hanging;
   bool holds_calls = false;
+  std::string about_departure = "{}";
   std::map<ClusterId, map::DirectoryShare> shares;
   std::map<map::DirectoryKey, std::vector<map::DirectoryEntry>> entries;
 };
@@ -178,8 +187,7 @@ struct SettledBench : SystemBench {
 TEST_CASE("the disks do not know of a move while none of them reports") {
   SystemBench bench;
   const auto disks_know = [&bench] {
-    std::optional<bool> answer;
-    ask_state_copies(bench.api->core(), 5, [&answer](bool knows) { answer = knows; });
+    Task<bool> answer = ask_state_copies(bench.api->core(), 5);
     bench.pass(100ms);
     return answer.value();
   };
@@ -542,7 +550,7 @@ TEST_CASE("members that hang do not take the places of the calls for another mem
       bench.pass(6s);
       CHECK(bench.ended["tooManyRequests"] + bench.ended["clusterUnreachable"] == 3 * 2 * 40);
       CHECK(bench.api->core().passed == 0);
-      CHECK(bench.api->core().passed_of_tenants == 0);
+      CHECK(bench.api->core().shared<PassedRequests>().of_tenants == 0);
     }
   }
 }
@@ -552,6 +560,30 @@ TEST_CASE("24 calls at once for the volumes of one member succeed") {
   bench.begin(bench.first, "POST MultiCluster/VolumeFreeze/" + bench.name_in(id_of_b), 24);
   bench.pass(1s);
   CHECK(bench.ended == std::map<std::string, int>{{"", 24}});
+}
+
+TEST_CASE("an arrival ends only when its source says that it does not know the move") {
+  SettledBench bench(4);
+  bench.hanging = {id_of_c};
+  auto& arrivals = bench.member.row.arrivals;
+  for (const ClusterId source : {id_of_b, id_of_c})
+    arrivals[source] = {.id = source, .from = source, .is_in_doubt = true};
+  const auto is_expected = [&](map::MoveId id) {
+    return std::ranges::none_of(bench.member.commands, [id](const map::Command& command) {
+      return command.is<map::EndArrival>() && command.get<map::EndArrival>().id == id;
+    });
+  };
+  bench.pass(1500ms);
+  CHECK(is_expected(id_of_b));
+  const auto& jobs = bench.api->core().shared<JobRunner>().jobs();
+  const auto job =
+      std::ranges::find_if(jobs, [](const Job& one) { return one.spec().name == "arrivals"; });
+  CHECK(job->last_failure().message == malformed_step().message());
+  bench.pass(10s);
+  bench.about_departure = R"({"known":false})";
+  bench.pass(1500ms);
+  CHECK_FALSE(is_expected(id_of_b));
+  CHECK(is_expected(id_of_c));
 }
 
 TEST_CASE("a service that was stopped for a while takes no other member for unreachable") {
@@ -608,4 +640,4 @@ TEST_CASE("a node that may have volumes of other members attached is removed onl
   CHECK_FALSE(bench.member.row.nodes.contains(5));
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

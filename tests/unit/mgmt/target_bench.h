@@ -2,9 +2,10 @@
 // map gives them. "alpha" is attached at client 2, "beta" nowhere.
 #pragma once
 #include "checks.h"
+#include "mgmt/planning/api_names.h"
 #include "target_rules.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 struct TargetBench : Bench {
   TargetBench() {
@@ -73,4 +74,4 @@ struct TargetBench : Bench {
     CHECK_MESSAGE(said.find(part) != said.npos, said); \
   } while (false)
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -2,8 +2,9 @@
 #pragma once
 #include "cluster/map/target_rules.h"
 #include "fake_member.h"
+#include "mgmt/planning/api_names.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 // As if it had registered; it gets nothing before the next command.
 inline ClientId start_target(map::Map& map, map::Protocol protocol, NodeId node, uint8_t k = 1) {
@@ -14,4 +15,4 @@ inline ClientId start_target(map::Map& map, map::Protocol protocol, NodeId node,
   return client;
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -3,8 +3,8 @@
 #include "target_bench.h"
 
 using namespace sp;
-using namespace sp::api;
-using namespace sp::api::test;
+using namespace sp::mgmt;
+using namespace sp::mgmt::test;
 using namespace std::chrono_literals;
 
 namespace {

@@ -2,7 +2,7 @@
 #include "target_rules.h"
 #include "token_bench.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 TEST_CASE("no way of growing passes a quota") {
   TokenBench bench;
@@ -214,4 +214,4 @@ TEST_CASE("a tenant that floods the trash pushes out its own volumes") {
   CHECK_FALSE(map.trash.contains(of_other + 1));
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -5,7 +5,7 @@
 #include "fake_member.h"
 
 using namespace sp;
-using namespace sp::api::test;
+using namespace sp::mgmt::test;
 using namespace std::chrono_literals;
 
 namespace {

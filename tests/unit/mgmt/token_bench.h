@@ -2,9 +2,10 @@
 #pragma once
 #include <algorithm>
 
+#include "mgmt/planning/api_names.h"
 #include "state_bench.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 struct TokenBench : StateBench {
   explicit TokenBench(Access access = {}) : StateBench(9, std::move(access)) {
@@ -63,4 +64,4 @@ struct TokenBench : StateBench {
   std::string said;  // by the last error
 };
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -1,8 +1,8 @@
 // The life of a token, and the gate.
-#include "mgmt/gate.h"
+#include "mgmt/requests/gate.h"
 #include "token_bench.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 using namespace std::chrono_literals;
 
@@ -195,4 +195,4 @@ TEST_CASE("guessing is slowed, and an outdated program slows nobody") {
   CHECK(verdict("secret-token").empty());
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

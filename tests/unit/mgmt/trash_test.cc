@@ -6,7 +6,7 @@
 #include "api/fields.h"
 #include "fake_member.h"
 
-namespace sp::api::test {
+namespace sp::mgmt::test {
 
 using namespace std::chrono_literals;
 
@@ -209,4 +209,4 @@ TEST_CASE("a permanent deletion says which one it means if the trash has the nam
   }
 }
 
-}  // namespace sp::api::test
+}  // namespace sp::mgmt::test

@@ -8,6 +8,7 @@
 
 #include "access/nfs/keeper.h"
 #include "cluster/map/share_options.h"
+#include "platform/base/reason.h"
 #include "platform/io/sim/world.h"
 
 namespace sp::share::test {
@@ -25,7 +26,8 @@ struct Scene {
   bool has_lease = true, fenced = false;
   std::map<std::string, int> failing;  // so many times
   std::string failure_head;            // before the text of each failure
-  std::string hanging;                 // this step ends only after abandon()
+  Reason failure_reason = Reason::none;
+  std::string hanging;  // this step ends only after abandon()
 
   std::vector<std::string> taken;
   bool busy = false, confirmed = false, open = false, attached = false, mounted = false;
@@ -151,7 +153,7 @@ class FakeSteps final : public Steps {
   Status outcome(const std::string& name) {
     if (s_.failing[name] == 0) return {};
     --s_.failing[name];
-    return Error(Code::failed, s_.failure_head + name + " has failed");
+    return Error(Code::failed, s_.failure_head + name + " has failed").because(s_.failure_reason);
   }
   void step(const std::string& name, Done done, const std::function<void()>& effect) {
     CHECK_FALSE(std::exchange(s_.busy, true));

@@ -91,6 +91,7 @@ TEST_CASE("a step that fails is tried again, and the third failure hands the sha
 TEST_CASE_FIXTURE(Scene, "folders that no node can serve are refused, and not handed on") {
   failing["mount"] = 10;
   failure_head = map::hopeless_share;
+  failure_reason = Reason::hopeless_share;
   start();
   run(20s);
   CHECK_EQ(count("mount") + count("hand on"), 1);

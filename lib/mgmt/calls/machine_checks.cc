@@ -1,0 +1,69 @@
+#include "mgmt/calls/machine_checks.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/fields.h"
+#include "backup/sites/home.h"
+#include "backup/volumecare/site_config.h"
+#include "cluster/map/tenant_rules.h"
+#include "mgmt/planning/machines.h"
+
+namespace sp::mgmt {
+
+Status check_joins_no_stranger(Context& context, VolumeId volume, const std::string& tenant) {
+  const map::Map& map = context.map();
+  const auto config = care_config_of(care_text_of(map));
+  if (!config.ok() || map::is_snapshot(map, volume)) return {};
+  care::Row row = sites::row_of(map, map.volumes.at(volume));
+  if (!map::is_in_trash(map, volume)) row.tags.erase(map::owner_tag);
+  row.tenant = map::owner_named(map, tenant);
+  const MachineOfVolume machine = machine_of(map, *config, row);
+  const std::string& label = machine.membership.identity.label;
+  if (machine.others.empty() || care::is_unique_label(label)) return {};
+
+  care::VolumeSet others;
+  for (const VolumeId id : machine.others)
+    others.add(care::mark_of_volume(sites::row_of(map, map.volumes.at(id))));
+  const care::Points points =
+      sites::points_in(map, [stem = care::entity_tag(label)](const map::Volume& snapshot) {
+        return tag_of(snapshot, care::tag::entity).starts_with(stem);
+      });
+  std::vector<const care::Point*> all;
+  for (const auto& [id, series] : points)
+    for (const care::Point& point : series) all.push_back(&point);
+  const std::vector<care::VolumeGroup> groups = care::groups_by_volumes(all, &others);
+  const auto own = std::ranges::find_if(groups, [&](const care::VolumeGroup& group) {
+    return group.volumes.has(care::mark_of_volume(row));
+  });
+  if (own == groups.begin()) return {};
+  const std::string other = shown_name(map, map.volumes.at(machine.others[0]));
+  if (own != groups.end() && !groups[0].indexes.empty())
+    return Error(Code::refused,
+                 fmt::format("it would become one virtual machine {} with '{}', and they have no "
+                             "recovery point in common; change the tags of one, or give --merge",
+                             label, other));
+  context.note(fmt::format("it is now one virtual machine {} with '{}'", label, other));
+  return {};
+}
+
+void note_missing_tenant(Context& context, const map::Volume& volume, VolumeId snapshot) {
+  const map::Map& map = context.map();
+  if (!context.careful() || !volume.tenant.empty() || map::is_work_volume(volume)) return;
+  if (const auto source = map.volumes.find(snapshot); source != map.volumes.end()) {
+    if (const map::Owner owner = map::owner_from_tag(tag_of(source->second, map::owner_tag));
+        !owner.is_none())
+      context.note(fmt::format("it does not get the tenant '{}' of its snapshot", owner.name));
+  }
+  if (map.tenants.empty() || volume.tags.empty()) return;
+  const auto config = care_config_of(care_text_of(map));
+  if (!config.ok()) return;
+  if (const MachineOfVolume machine = machine_of(map, *config, sites::row_of(map, volume));
+      machine.shares_label && machine.others.empty())
+    context.note(fmt::format(
+        "it is a new virtual machine {}, because another tenant or cloud has that number",
+        machine.membership.entity));
+}
+
+}  // namespace sp::mgmt

@@ -1,0 +1,18 @@
+// What keeps a customer's volumes from another customer when a tenant is created or deleted, or a
+// volume changes its tenant (cluster/map/owner.h). Thread rule: the reactor's.
+#pragma once
+#include <string>
+
+#include "mgmt/requests/context.h"
+
+namespace sp::mgmt {
+
+// Of a new tenant: the highest that this member, or one that answers, has or would give.
+Task<Result<uint32_t>> choose_generation(Context& context, std::string tenant);
+// Code::refused if the customer has a volume or snapshot in another member.
+Task<Status> check_unused_elsewhere(Context& context, std::string tenant);
+
+// Code::refused if a host of a former owner could still use the volume or one of its snapshots.
+Status check_access_ends(const map::Map& map, const map::Volume& volume, const std::string& tenant);
+
+}  // namespace sp::mgmt

@@ -1,0 +1,140 @@
+#include "mgmt/planning/planned_warnings.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "cluster/map/band_rules.h"
+#include "cluster/map/stop_check.h"
+#include "platform/base/limits.h"
+#include "platform/base/units.h"
+
+namespace sp::mgmt {
+
+namespace {
+
+// What recovery leaves to a disk of each kind, while clients use it as well.
+constexpr uint64_t copied_a_second_solid = 100 << 20, copied_a_second_turning = 40 << 20;
+
+// Nobody has to end a maintenance. What is down later than this has other causes.
+constexpr int64_t overdue_told_ms = int64_t{7} * 24 * 3600 * 1000;
+
+bool contains(const std::vector<DiskId>& disks, DiskId disk) {
+  return std::find(disks.begin(), disks.end(), disk) != disks.end();
+}
+
+std::string time_text(int64_t time_ms) {
+  return fmt::format("{:%Y-%m-%d %H:%M} UTC",
+                     fmt::gmtime(static_cast<std::time_t>(time_ms / 1000)));
+}
+
+// That of the node, or of something that runs or lies there.
+bool lacks_something(const map::Map& map, NodeId node) {
+  const auto row = map.nodes.find(node);
+  if (row == map.nodes.end()) return false;
+  return !row->second.up || std::any_of(map.disks.begin(), map.disks.end(), [&](const auto& disk) {
+    return disk.second.server.node == node && !map.disk_serves(disk.first);
+  });
+}
+
+void add_maintenance(const map::Map& map, int64_t now_ms, Findings& findings) {
+  for (const auto& [id, row] : map.maintenance) {
+    const std::string why = row.description.empty() ? "" : ", " + row.description;
+    if (map::is_in_maintenance(row, now_ms))
+      findings.note(FindingCode::maintenance, fmt::format("node {} is in maintenance until {}{}",
+                                                          id, time_text(row.until_ms), why));
+    else if (now_ms - row.until_ms < overdue_told_ms && lacks_something(map, id))
+      findings.warn(FindingCode::maintenance,
+                    fmt::format("the maintenance of node {} was to end at {}{}: it is not back", id,
+                                time_text(row.until_ms), why));
+  }
+}
+
+std::string sets_and_columns(uint64_t sets, uint64_t columns) {
+  if (columns == 0) return fmt::format("{} disk sets", sets);
+  return fmt::format("{}{} columns", sets == 0 ? "" : fmt::format("{} disk sets and ", sets),
+                     columns);
+}
+
+}  // namespace
+
+bool is_expected_down(const map::Map& map, NodeId node, int64_t now_ms) {
+  const auto row = map.maintenance.find(node);
+  return row != map.maintenance.end() && map::is_in_maintenance(row->second, now_ms);
+}
+
+bool lacks_only_expected(const map::Map& map, const map::DiskSet& set, int64_t now_ms) {
+  return std::all_of(set.target.begin(), set.target.end(), [&](DiskId disk) {
+    const auto row = map.disks.find(disk);
+    return contains(set.acting, disk) || (row != map.disks.end() && !map.disk_serves(disk) &&
+                                          is_expected_down(map, row->second.server.node, now_ms));
+  });
+}
+
+uint64_t seconds_to_copy(const map::Disk& disk, uint64_t bytes) {
+  const uint64_t rate = disk.solid_state ? copied_a_second_solid : copied_a_second_turning;
+  return (bytes + rate - 1) / rate;
+}
+
+Draining draining(const map::Map& map, DiskId disk, uint64_t used) {
+  Draining left;
+  for (const auto& [id, set] : map.sets) {
+    const bool holds = contains(set.acting, disk) || contains(set.base, disk);
+    if (!holds && !contains(set.target, disk)) continue;
+    ++left.sets;
+    left.stuck += contains(map::final_target(map, set), disk) ? 1 : 0;
+  }
+  for (const auto& [id, band] : map.bands) {
+    for (size_t position = 0; position < band.columns.size(); ++position) {
+      const DiskId wanted = band.wanted[position];
+      if (band.columns[position] != disk && wanted != disk) continue;
+      ++left.columns;
+      left.columns_stuck += wanted == disk || wanted == 0 ? 1 : 0;
+    }
+  }
+  if (left.empty()) return left;
+  left.bytes = used;
+  const auto row = map.disks.find(disk);
+  if (row != map.disks.end()) left.seconds = seconds_to_copy(row->second, used);
+  return left;
+}
+
+void planned_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+                      int64_t now_ms, Findings& findings) {
+  add_maintenance(map, now_ms, findings);
+  std::map<DiskId, uint64_t> used;
+  for (const auto& service : reports)
+    for (const auto& disk : service.report.disks)
+      used[disk.disk] = disk.blocks_used * limits::block_bytes;
+  for (const auto& [id, care] : map.disk_care) {
+    if (care.drain == map::Drain::off || care.healed_ms != 0 || !map.disks.contains(id)) continue;
+    const Draining left = draining(map, id, used[id]);
+    const std::string who = fmt::format("disk {}", id);
+    const std::string rest =
+        fmt::format("{}, {} are left there", sets_and_columns(left.sets, left.columns),
+                    format_size(left.bytes));
+    if (left.empty() && !map.disk_serves(id))
+      findings.note(FindingCode::disk_drained,
+                    fmt::format("{} was drained and is away: sp-disk forget {} {}", who, id, id));
+    else if (left.empty())
+      findings.note(FindingCode::disk_drained,
+                    fmt::format("{} is empty, and may be pulled; 'sp-disk drain {} --cancel' takes "
+                                "it into use again",
+                                who, id));
+    else if (care.drain == map::Drain::paused)
+      findings.note(FindingCode::disk_drained,
+                    fmt::format("{} is being drained, which is paused: {}", who, rest));
+    else if (left.stuck + left.columns_stuck > 0)
+      findings.warn(FindingCode::disk_drained,
+                    fmt::format("{} is being drained, and {} have nowhere to go: add "
+                                "disks of another fault set",
+                                who, sets_and_columns(left.stuck, left.columns_stuck)));
+    else
+      findings.note(FindingCode::disk_drained,
+                    fmt::format("{} is being drained: {}, about {}", who, rest,
+                                format_duration(std::chrono::seconds(left.seconds))));
+  }
+}
+
+}  // namespace sp::mgmt

@@ -1,0 +1,21 @@
+// What keeps a node from being stopped, for people: each reason with what to do about it.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "cluster/map/map.h"
+#include "cluster/map/stop_check.h"
+#include "mgmt/planning/api_names.h"
+
+namespace sp::mgmt {
+
+struct StopTexts {
+  std::vector<std::string> reasons;  // empty: it may be stopped
+  std::vector<std::string> notes;    // what else happens with it
+};
+StopTexts stop_texts(const map::Map& map, const map::Node& node, const map::StopCheck& check);
+
+// Names of volumes and snapshots that have objects on these sets, which are of one group.
+std::vector<std::string> volumes_on(const map::Map& map, const std::vector<SetId>& sets);
+
+}  // namespace sp::mgmt

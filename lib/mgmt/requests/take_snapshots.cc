@@ -1,0 +1,80 @@
+#include "mgmt/requests/take_snapshots.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "mgmt/planning/snapshot_names.h"
+
+namespace sp::mgmt {
+
+namespace {
+
+// The leading beacon closes a cut much earlier (limits::cut_open_max), unless it is replaced
+// meanwhile.
+constexpr auto taking_max = std::chrono::seconds(10);
+static_assert(taking_max > 2 * limits::cut_open_max);
+
+// The snapshots of a cut that is open, or was closed since; those that are gone again are missing.
+std::vector<VolumeId> snapshots_of(const map::Map& map, const map::OpenCut& open) {
+  std::vector<VolumeId> ids;
+  for (const auto& item : open.items) {
+    const auto at = std::find_if(map.volumes.rbegin(), map.volumes.rend(), [&](const auto& row) {
+      return row.second.name == item.name && row.second.created_ms == open.created_ms &&
+             map::is_snapshot(map, row.first);
+    });
+    if (at != map.volumes.rend()) ids.push_back(at->first);
+  }
+  return ids;
+}
+
+Error snapshot_not_taken() {
+  return {Code::transient,
+          "the snapshot was not taken: a disk set of the volume cannot write just now "
+          "('sp-status' says which); nothing has changed; try again"};
+}
+
+Task<Status> wait_until_taken(Context& context, std::vector<VolumeId> ids) {
+  const auto is_open = [&context](VolumeId id) { return map::in_open_cut(context.map(), id); };
+  SP_AWAIT(const bool is_closed,
+           context.wait([&] { return std::ranges::none_of(ids, is_open); }, taking_max));
+  if (!is_closed)
+    co_return Error(
+        Code::timed_out,
+        fmt::format("whether the snapshot was taken is not known after {} s: SnapshotsList "
+                    "('sp-snap list') shows it as soon as it was",
+                    taking_max.count()));
+  for (const VolumeId id : ids)
+    if (!map::is_snapshot(context.map(), id)) co_return snapshot_not_taken();
+  co_return {};
+}
+
+}  // namespace
+
+void add_to_cut(Context& context, map::OpenCut& open, map::OpenCut::Item item) {
+  if (item.name.empty()) {
+    std::set<std::string> taken;
+    for (const auto& other : open.items) taken.insert(other.name);
+    const map::Volume& volume = context.map().volumes.at(item.volume);
+    item.name = made_name(context.map(), context.volume_names(), volume, open.created_ms, taken);
+  }
+  open.items.push_back(std::move(item));
+}
+
+Task<Result<std::vector<VolumeId>>> take_snapshots(Context& context, map::OpenCut open) {
+  // Before anything is agreed: afterwards there would be no way to tell what became of it.
+  SP_CO_CHECK(context.check_may_wait());
+  SP_AWAIT_CHECK(context.propose(open));
+  std::vector<VolumeId> ids = snapshots_of(context.map(), open);
+  if (ids.size() != open.items.size()) co_return snapshot_not_taken();
+  SP_AWAIT_CHECK(wait_until_taken(context, ids));
+  co_return ids;
+}
+
+Task<Status> freeze_volume(Context& context, map::FreezeVolume freeze) {
+  SP_CO_CHECK(context.check_may_wait());
+  SP_AWAIT_CHECK(context.propose(freeze));
+  SP_AWAIT_RETURN(wait_until_taken(context, {freeze.volume}));
+}
+
+}  // namespace sp::mgmt
