@@ -11,6 +11,7 @@ namespace sp::mgmt {
 
 namespace {
 
+constexpr auto look_interval = std::chrono::seconds(1);
 constexpr uint32_t deletions_in_flight_max = 8;  // a large lot must not crowd out other changes
 constexpr auto look_again = std::chrono::milliseconds(100);  // while more of them are due
 
@@ -64,6 +65,8 @@ bool begin_due_deletions(Job& job) {
 }
 
 Task<Status> expire_snapshots(Job& job) {
+  // Requests that have waited for this service to become active may still move a date.
+  SP_AWAIT_DONE(job.core().delay(look_interval - look_again));
   while (job.core().active() && !begin_due_deletions(job))
     SP_AWAIT_DONE(job.core().delay(look_again));
   const auto has_date = [](const auto& row) { return row.second.delete_at_s != 0; };
@@ -76,6 +79,6 @@ Task<Status> expire_snapshots(Job& job) {
 
 }  // namespace
 
-JobSpec expiry_job() { return {"expiry", expire_snapshots}; }
+JobSpec expiry_job() { return {"expiry", expire_snapshots, look_again}; }
 
 }  // namespace sp::mgmt
