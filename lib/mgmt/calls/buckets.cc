@@ -78,9 +78,9 @@ Reply bucket_set(Context& context, BucketSet request, Fields& faults) {
 CallRows bucket_calls() {
   return {
       {{"GET", "KV", "List the buckets and their versions.", needs(Role::viewer)}, buckets_list},
+      bucket_list,
       {{"GET", "KV/Get/{bucket}/{key...}", "Return one key and its value.", needs(Role::viewer)},
        bucket_get},
-      bucket_list,
       bucket_create,
       bucket_delete,
       bucket_set};
