@@ -10,7 +10,7 @@ namespace sp::sim {
 Management::Call call_of(const api::EncodedCall& call);
 template <class Request>
 Management::Call call_of(Request request) {
-  return call_of(api::encode_call(std::move(request)));
+  return call_of(encode_call(std::move(request)));  // unqualified: a call may overload it
 }
 // The typed answer of a call that has succeeded.
 template <class Request>
