@@ -34,6 +34,11 @@ start_mgmt() {
   cat "$BATS_TEST_TMPDIR/mgmt.log"
   return 1
 }
+start_beacon() {
+  mkdir -p "$BATS_TEST_TMPDIR/state"
+  sp-beacon --bootstrap >"$BATS_TEST_TMPDIR/beacon.log" 2>&1 &
+  beacon=$!
+}
 teardown() { for pid in ${mgmt:-} ${beacon:-}; do kill "$pid"; wait "$pid" || true; done; }
 
 @test "without a beacon the status is critical, says which one is missing, and where to read on" {
@@ -57,11 +62,21 @@ teardown() { for pid in ${mgmt:-} ${beacon:-}; do kill "$pid"; wait "$pid" || tr
 
 @test "sp-node jobs lists the background jobs for people and for programs" {
   start_mgmt
-  sp-beacon --bootstrap >"$BATS_TEST_TMPDIR/beacon.log" 2>&1 &
-  beacon=$!
+  start_beacon
   run sp-node jobs
   assert_success
   assert_line --regexp '^JOB +RUNNING +FAILING +FAILURES +FAILED_AT +LAST_ERROR$'
   assert_line --regexp '^[a-z].* (yes|no) +no +0 +-'
   sp-node jobs --json | jq -e '.[0] | keys_unsorted == ["name", "running", "failing", "failures", "lastError", "lastErrorMs"]'
+}
+
+@test "the reason of an error is in the header Sp-Reason" {
+  start_mgmt
+  start_beacon
+  sp-volume list
+  ask() { curl -si --noproxy '*' -H 'Authorization: Storpool v1:secret-token' "http://127.0.0.1:$port/ctrl/1.0/$1"; }
+  run ask Volume/none
+  assert_output --partial 'Sp-Reason: unknownName'
+  run ask RemoteCommand/none/VolumesList
+  assert_output --partial 'Sp-Reason: unknownCluster'
 }
