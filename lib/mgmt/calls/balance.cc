@@ -73,7 +73,7 @@ Rearrangement rearrangement_of(const map::Map& map, const Sets& sets) {
   Rearrangement change;
   for (const map::SetTarget& set : sets) {
     if (!map::is_column(set.set)) {
-      change.sets[set.set] = set.after;
+      if (map.sets.contains(set.set)) change.sets[set.set] = set.after;
       continue;
     }
     const map::Coding* const coding = map::coding_of(map, set.set.group);

@@ -169,7 +169,7 @@ TEST_CASE("an empty or malformed plan is not replaced by a new one") {
 TEST_CASE("a plan with a group, set or disk that does not exist does not end the service") {
   Full bench;
   for (const std::string set :
-       {R"("group":77,"set":0,"after":[101,200,300])",
+       {R"("group":0,"set":0,"after":[101,200,300])", R"("group":77,"set":0,"after":[101,200,300])",
         R"("group":1,"set":999,"after":[101,200,300])",
         R"("group":1,"set":0,"after":[777,200,300])", R"("group":1,"set":0,"after":[])"})
     CHECK(bench.error("POST", "SpBalanceApply",
