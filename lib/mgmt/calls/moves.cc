@@ -56,6 +56,9 @@ Reply volume_move(Context& context, SpVolumeMove request, Fields& faults) {
   map::MoveVolume move{.pace = request.pace.on({}), .started_ms = context.time_ms()};
   if (!faults.has("to"))
     move.template_name = wanted_template(faults, context.map(), request.placement, nullptr, "");
+  // A caller whose destination is null by mistake must not get a move within this member.
+  for (const auto& [key, value] : faults.object().members())
+    if (key == "to" && value.is_null()) faults.fault("to is not a member of this request");
   SP_CHECK(faults.finish());
   SP_TRY(const map::Volume* const volume, context.volume(request.volume));
   move.volume = volume->id;
