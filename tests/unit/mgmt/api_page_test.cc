@@ -55,8 +55,11 @@ std::string type_text(const MemberInfo& member) {
   return member.type.find(" of ") == std::string::npos ? member.type : member.type + "s";
 }
 
-// The start of the section CALLS explains these words.
-std::string marks_text(const Rule& rule) {
+// The start of the section CALLS explains these words. Marks that restrict none of the callers are
+// left out.
+std::string marks_text(Rule rule, const CallRule& callers) {
+  if (callers.scope == Scope::cluster) rule.marks &= ~(as::skips_space_check | as::io_limit).marks;
+  if (callers.least_role == Role::admin) rule.marks &= ~(as::permanent | as::tenant).marks;
   const std::pair<Rule, const char*> marks[] = {
       {as::subject, "routes the call"},
       {as::source, "source of content"},
@@ -72,12 +75,13 @@ std::string marks_text(const Rule& rule) {
   return text;
 }
 
-// `path` names the members without a key. `outer` is the way to a nested object.
-std::string argument_items(const std::vector<MemberInfo>& members, std::string_view path,
+// `outer` is the way to a nested object.
+std::string argument_items(const Call& call, const std::vector<MemberInfo>& members,
                            const std::string& outer = "") {
+  std::string_view path = call.path;
   std::string text;
   for (const MemberInfo& member : members) {
-    const std::string marks = marks_text(member.rule);
+    const std::string marks = marks_text(member.rule, call.rule);
     if (member.key.empty()) {
       path.remove_prefix(path.find('{', 1));
       if (!marks.empty())
@@ -88,7 +92,7 @@ std::string argument_items(const std::vector<MemberInfo>& members, std::string_v
     text += fmt::format(".It Li {}\n{}{}{}\n", key, type_text(member),
                         member.is_required ? "; required" : "", marks);
     text +=
-        argument_items(member.members, "", key + (member.type.starts_with("list") ? "[]." : "."));
+        argument_items(call, member.members, key + (member.type.starts_with("list") ? "[]." : "."));
   }
   return text;
 }
@@ -104,7 +108,11 @@ std::string generated_part(const Call& call, bool is_followed_by_text) {
   if (call.has(even_without_quorum) && !call.summary.ends_with("without a quorum."))
     text += "Any management service answers, even without a quorum.\n";
   if (call.has(lists_all_members)) text += "With MultiCluster/, the list covers all members.\n";
-  if (const std::string items = argument_items(call.members, call.path); !items.empty())
+  // The body of this one call is a list without a key.
+  const std::string items = call.path == "VolumesReassign"
+                                ? argument_items(call, call.members.at(0).members, "[].")
+                                : argument_items(call, call.members);
+  if (!items.empty())
     text += ".Bl -tag -width 18n -offset 2n -compact\n" + items + ".El\n" +
             (is_followed_by_text ? ".Pp\n" : "");
   return text + end_of_generated;

@@ -472,7 +472,9 @@ TEST_CASE("a service that is not active passes the requests of drivers on") {
   active.answer = [&](const Request& request) {
     const std::lock_guard lock(mutex);
     seen = request;
-    return Response{409, R"({"error":{"name":"objectExists"}})"};
+    return Response{.status = 409,
+                    .body = R"({"error":{"name":"objectExists"}})",
+                    .reason = Reason::unknown_client};
   };
   active.start();
   be_passive(passive, active.port);
@@ -480,6 +482,7 @@ TEST_CASE("a service that is not active passes the requests of drivers on") {
   const std::string answer = driver_asks(passive, "POST /ctrl/1.0/KV/Set/%23a%2520");
   CHECK(answer.starts_with("HTTP/1.1 409"));
   CHECK(answer.ends_with(R"({"error":{"name":"objectExists"}})"));
+  CHECK(answer.find("Sp-Reason: unknownClient") != std::string::npos);
   CHECK(seen.path == "/ctrl/1.0/KV/Set/#a%20");
   CHECK(seen.json == "{}");
   CHECK(seen.from == "127.0.0.1 by way of 127.0.0.1");
