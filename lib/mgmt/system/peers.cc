@@ -120,6 +120,12 @@ Result<std::vector<bool>> flags_in(const Value& answer, size_t count) {
 
 Task<Status> run_for_each(Job& job, std::vector<uint64_t> (*keys)(const map::Map&),
                           Task<Status> (*work)(Job&, uint64_t key)) {
+  // A host of a member that has just joined must not wait for the next interval.
+  io::Wakeup members_changed(job.core().host.reactor);
+  const io::AtExit following = job.core().follow([&](const std::vector<map::Change>& changes) {
+    if (std::ranges::count(changes, map::Table::system_member, &map::Change::table) != 0)
+      members_changed.signal();
+  });
   std::map<uint64_t, Task<>> tasks;
   while (true) {
     const std::vector<uint64_t> listed = keys(job.map());
@@ -129,7 +135,7 @@ Task<Status> run_for_each(Job& job, std::vector<uint64_t> (*keys)(const map::Map
       if (!tasks[key].is_pending() && job.core().active())
         tasks[key] = report_error(job, work(job, key));
     report_if_recovered(job);
-    SP_AWAIT_DONE(job.core().delay(job.spec().interval));
+    SP_AWAIT_DONE(members_changed.wait(job.spec().interval));
   }
 }
 
