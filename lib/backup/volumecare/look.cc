@@ -9,11 +9,19 @@ namespace sp::keeper {
 
 namespace {
 
-std::vector<care::Row> rows_of(std::vector<api::ListedVolume> list) {
+// A list can have 100 000 rows. They are decoded one by one, so that no third copy is in memory.
+template <class List>
+Task<Result<std::vector<care::Row>>> read_rows(api::AsyncClient& client) {
+  SP_AWAIT(api::Value list, client.send(api::encode_call(List{care::row_members()})));
+  if (list.array() == nullptr)
+    co_return api::malformed_answer(List::call, Error(Code::invalid, "it is not a list"));
   std::vector<care::Row> rows;
-  rows.reserve(list.size());
-  for (api::ListedVolume& listed : list) rows.push_back(row_of(std::move(listed)));
-  return rows;
+  rows.reserve(list.array()->size());
+  for (api::Value& value : *list.array()) {
+    SP_CO_TRY(auto listed, api::decode_answer<api::ListedVolume>(List::call, std::move(value)));
+    rows.push_back(row_of(std::move(listed)));
+  }
+  co_return std::move(rows);
 }
 
 std::string location_of(const std::string& hex_id) {
@@ -50,11 +58,11 @@ Task<Result<View>> look(api::AsyncClient& client, io::Clock& clock,
 
   // Snapshots come before volumes: an entity that is made meanwhile does not look as if it were
   // gone.
-  SP_AWAIT(auto snapshots, client.call(api::SnapshotsList{care::row_members()}));
-  SP_AWAIT(auto volumes, client.call(api::VolumesList{care::row_members()}));
+  SP_AWAIT(auto snapshots, read_rows<api::SnapshotsList>(client));
+  SP_AWAIT(auto volumes, read_rows<api::VolumesList>(client));
   care::Estate& estate = view.estate;
-  estate = care::estate_of(config.value_or(care::Config()), rows_of(std::move(volumes)),
-                           rows_of(std::move(snapshots)));
+  estate =
+      care::estate_of(config.value_or(care::Config()), std::move(volumes), std::move(snapshots));
   for (const auto& [name, site] : view.sites) estate.delays_s[name] = site.min_delete_delay_s;
 
   SP_AWAIT(const auto attachments, client.call(api::SpAttachmentsList()));

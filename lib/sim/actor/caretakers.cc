@@ -25,8 +25,7 @@ constexpr size_t cared_last = 2, cared_points_max = 5;
 Task<Management::Answer> ask_service(Cluster& cluster, size_t service,
                                      const api::EncodedCall& call) {
   return Task<Management::Answer>::from_callback([&](auto resolve) {
-    cluster.management.ask(service % cluster.management.count(),
-                           {call.is_post ? "POST" : "GET", call.path, call.json},
+    cluster.management.ask(service % cluster.management.count(), call_of(call),
                            std::chrono::seconds(3), resolve);
   });
 }
