@@ -67,6 +67,7 @@ Task<Status> MoveEngine::step() {
 io::Duration MoveEngine::fail_step(const Error& why) {
   if (to_ == map().cluster.id) {
     SP_PROBE(mover_begins_anew);
+    policy_.forget_last_pass();  // much may be written before the move goes on
   } else {
     SP_PROBE(departure_waits);
   }
@@ -105,6 +106,7 @@ Task<Status> MoveEngine::begin_pass() {
     if (!std::exchange(is_ready_, true)) hold_ms = 0;
   }
   is_last_pass_ = hold_ms != 0;
+  if (is_last_pass_) policy_.forget_last_pass();  // it allows one hold, even if that fails
   if (is_last_pass_) SP_PROBE(mover_asks_for_hold);
   pass_begun_ = core_.now();
   pass_start_bytes_ = copied_bytes_;

@@ -96,7 +96,8 @@ Task<> SystemKeeper::renew_summary() {
   const Request status{
       .method = "GET", .path = std::string(path_prefix) + "SpStatus", .is_local_root = true};
   SP_AWAIT_VALUE(const Response response, core_.run_request(status, false));
-  if (const auto body = parse_json(response.body); response.status == 200 && body.ok())
+  if (const auto body = parse_json(response.body);
+      response.status == 200 && body.ok() && list().contains(self()))
     news_[list().at(self()).membership] = {summary_of((*body)["data"], core_.map()), core_.now()};
   SP_AWAIT_DONE(core_.delay(summary_every));
 }

@@ -367,7 +367,8 @@ void Publisher::check_shared(Job& job, const SharedKeys& keys) {
   std::map<ClusterId, NamesAndIds> asked;
   for (const auto& [id, row_keys] : row_keys_) {
     const auto [first, last] = others.equal_range(row_keys[0]);
-    for (auto other = first; other != last; ++other) {
+    // The map is empty while the Member fetches it again.
+    for (auto other = first; other != last && map().volumes.contains(id); ++other) {
       const map::Volume& row = map().volumes.at(id);
       if (row.transit == 0 && !map().shadows.contains(row.name))
         asked[other->second].emplace_back(row.name, global_id(map(), id));
