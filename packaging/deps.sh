@@ -24,6 +24,8 @@ demo=(e2fsprogs mount util-linux mandoc libnbd-bin)
 # examples/local-cluster.sh watch
 watch=(victoria-metrics prometheus-alertmanager python3-aiosmtpd libjs-dygraphs jq curl)
 deb=(dpkg-dev)
+portable=("${deb[@]}" patchelf)
+rpm=("${portable[@]}" rpm confget libjs-dygraphs)
 format=(git clang-format)
 tidy=(git clang clang-tidy shellcheck mandoc eslint flake8 mypy "${test_libraries[@]}")
 test=(
@@ -42,7 +44,7 @@ test_all=(
   nfs-ganesha nfs-ganesha-vfs xfsprogs
   prometheus prometheus-node-exporter
   chromium chromium-driver
-  "${test[@]}" "${test_libraries[@]}" "${watch[@]}"
+  "${test[@]}" "${test_libraries[@]}" "${watch[@]}" "${rpm[@]}"
 )
 
 group=test-all only_list=''
@@ -58,6 +60,8 @@ case $group in
   build) packages=("${build[@]}") ;;
   demo) packages=("${build[@]}" "${demo[@]}") ;;
   deb) packages=("${build[@]}" "${deb[@]}") ;;
+  deb-portable) packages=("${build[@]}" "${portable[@]}") ;;
+  rpm) packages=("${build[@]}" "${rpm[@]}") ;;
   watch) packages=("${watch[@]}") ;;
   format) packages=("${format[@]}") ;;
   tidy) packages=("${build[@]}" "${tidy[@]}") ;;
@@ -69,7 +73,7 @@ case $group in
   debian13) packages=("${debian13[@]}") ;;
   cross-arm64) packages=("${cross_arm64[@]}") ;;
   all) packages=("${build[@]}" "${test_all[@]}" "${tidy[@]}" "${format[@]}") ;;
-  *) echo "deps.sh: there is no group '$group': choose build, demo, deb, watch, format, tidy, test, test-all, html, none, libraries, debian13, cross-arm64 or all" >&2; exit 2 ;;
+  *) echo "deps.sh: there is no group '$group': choose build, demo, deb, deb-portable, rpm, watch, format, tidy, test, test-all, html, none, libraries, debian13, cross-arm64 or all" >&2; exit 2 ;;
 esac
 mapfile -t packages < <(printf '%s\n' "${packages[@]}" "$@" | sort -u)
 if [ -n "$only_list" ]; then

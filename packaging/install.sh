@@ -46,6 +46,7 @@ if [ "${PREFIX:-/usr}" != /usr ]; then
 fi
 cp -r packaging/monitoring/. lib/mgmt/web "$root/share/sp/"
 install -d "$root/share/doc/sp"
-install -m 644 README.md ARCHITECTURE.md CHANGELOG.md LICENSE "$root/share/doc/sp/"
+install -m 644 README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md STYLE.md LICENSE "$root/share/doc/sp/"
+sed -i 's#](packaging/monitoring/#](../../sp/#' "$root/share/doc/sp/README.md"
 cp -r docs examples "$root/share/doc/sp/"
 echo "installed under ${root:-/}"
