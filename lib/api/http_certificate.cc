@@ -16,6 +16,7 @@
 
 #include "cluster/wire/key_store.h"
 #include "platform/crypto/certificate_files.h"
+#include "platform/crypto/fips.h"
 
 namespace sp::api {
 
@@ -35,7 +36,7 @@ std::string_view purpose_name(Purpose purpose) {
 Owned<EVP_PKEY> derive_p256(const crypto::Key& seed, const std::string& use) {
   const Owned<EC_GROUP> group(EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1), EC_GROUP_free);
   const Owned<BIGNUM> secret(BN_new(), BN_clear_free);
-  SP_ASSERT(group && secret);
+  SP_ASSERT_OPENSSL(group && secret);
   // FIPS 186-5, A.2.2: draw again if the number is out of range.
   crypto::Key drawn = seed;
   do {
@@ -54,7 +55,7 @@ Owned<EVP_PKEY> derive_p256(const crypto::Key& seed, const std::string& use) {
       OSSL_PARAM_BLD_push_BN(list.get(), OSSL_PKEY_PARAM_PRIV_KEY, secret.get()) == 1 &&
       OSSL_PARAM_BLD_push_octet_string(list.get(), OSSL_PKEY_PARAM_PUB_KEY, encoded,
                                        sizeof encoded) == 1;
-  SP_ASSERT(is_listed);
+  SP_ASSERT_OPENSSL(is_listed);
   const Owned<OSSL_PARAM> parameters(OSSL_PARAM_BLD_to_param(list.get()), OSSL_PARAM_free);
   const Owned<EVP_PKEY_CTX> maker(EVP_PKEY_CTX_new_from_name(nullptr, "EC", nullptr),
                                   EVP_PKEY_CTX_free);
@@ -62,7 +63,7 @@ Owned<EVP_PKEY> derive_p256(const crypto::Key& seed, const std::string& use) {
   const bool is_made =
       EVP_PKEY_fromdata_init(maker.get()) == 1 &&
       EVP_PKEY_fromdata(maker.get(), &key, EVP_PKEY_KEYPAIR, parameters.get()) == 1;
-  SP_ASSERT(is_made);
+  SP_ASSERT_OPENSSL(is_made);
   return {key, EVP_PKEY_free};
 }
 
@@ -72,7 +73,7 @@ void add_extension(X509& certificate, X509* issuer, int kind, const std::string&
   const Owned<X509_EXTENSION> extension(
       X509V3_EXT_nconf_nid(nullptr, &context, kind, value.c_str()), X509_EXTENSION_free);
   const bool is_added = extension && X509_add_ext(&certificate, extension.get(), -1) == 1;
-  SP_ASSERT(is_added);
+  SP_ASSERT_OPENSSL(is_added);
 }
 
 // It never expires (RFC 5280, 4.1.2.5), so a wrong clock locks nobody out.
@@ -89,7 +90,7 @@ Owned<X509> unsigned_certificate(const std::string& name, EVP_PKEY& key) {
                        ASN1_TIME_set_string(X509_getm_notBefore(raw), "700101000000Z") == 1 &&
                        ASN1_TIME_set_string(X509_getm_notAfter(raw), "99991231235959Z") == 1 &&
                        X509_set_pubkey(raw, &key) == 1;
-  SP_ASSERT(is_made);
+  SP_ASSERT_OPENSSL(is_made);
   add_extension(*raw, nullptr, NID_subject_key_identifier, "hash");
   return certificate;
 }
@@ -111,7 +112,7 @@ struct Authority {
     const bool is_signed =
         X509_set_issuer_name(subject.get(), X509_get_subject_name(own.get())) == 1 &&
         X509_sign(subject.get(), key.get(), EVP_sha256()) > 0;
-    SP_ASSERT(is_signed);
+    SP_ASSERT_OPENSSL(is_signed);
     return subject;
   }
 };
@@ -250,7 +251,7 @@ std::optional<NodeId> vouching_node(const X509& certificate, Purpose purpose,
 std::string pem_of(const X509& certificate) {
   const Owned<BIO> out(BIO_new(BIO_s_mem()), BIO_vfree);
   const bool is_written = PEM_write_bio_X509(out.get(), &certificate) == 1;
-  SP_ASSERT(is_written);
+  SP_ASSERT_OPENSSL(is_written);
   return text_in(*out);
 }
 
@@ -258,7 +259,7 @@ std::string pem_of(const EVP_PKEY& private_key) {
   const Owned<BIO> out(BIO_new(BIO_s_mem()), BIO_vfree);
   const bool is_written =
       PEM_write_bio_PrivateKey(out.get(), &private_key, nullptr, nullptr, 0, nullptr, nullptr) == 1;
-  SP_ASSERT(is_written);
+  SP_ASSERT_OPENSSL(is_written);
   return text_in(*out);
 }
 

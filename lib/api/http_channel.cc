@@ -8,6 +8,7 @@
 #include <cerrno>
 
 #include "api/http_keyring.h"
+#include "platform/crypto/fips.h"
 
 namespace sp::api {
 
@@ -43,7 +44,7 @@ int write_socket(BIO* bio, const char* from, int size) {
 // OpenSSL's own method for sockets raises SIGPIPE.
 BIO_METHOD* new_socket_method() {
   BIO_METHOD* const method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "sp socket");
-  SP_ASSERT(method != nullptr);
+  SP_ASSERT_OPENSSL(method != nullptr);
   BIO_meth_set_read(method, read_socket);
   BIO_meth_set_write(method, write_socket);
   BIO_meth_set_ctrl(method,
@@ -53,7 +54,7 @@ BIO_METHOD* new_socket_method() {
 
 SSL_CTX* new_tls_context() {
   SSL_CTX* const context = SSL_CTX_new(TLS_method());
-  SP_ASSERT(context != nullptr);
+  SP_ASSERT_OPENSSL(context != nullptr);
   // A resumed session would show no certificate, and so would outlive a revocation.
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(context, 0);

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "platform/base/assert.h"
+#include "platform/crypto/fips.h"
 
 namespace sp::wire {
 
@@ -20,15 +21,15 @@ EVP_MAC_CTX* mac_context() {
   };
   thread_local const std::unique_ptr<EVP_MAC_CTX, Free> context([] {
     EVP_MAC* const mac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
-    SP_ASSERT(mac != nullptr);
+    SP_ASSERT_OPENSSL(mac != nullptr);
     EVP_MAC_CTX* const made = EVP_MAC_CTX_new(mac);
     EVP_MAC_free(mac);
-    SP_ASSERT(made != nullptr);
+    SP_ASSERT_OPENSSL(made != nullptr);
     char digest[] = "SHA256";
     const OSSL_PARAM parameters[] = {
         OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, digest, 0),
         OSSL_PARAM_construct_end()};
-    SP_ASSERT(EVP_MAC_CTX_set_params(made, parameters) == 1);
+    SP_ASSERT_OPENSSL(EVP_MAC_CTX_set_params(made, parameters) == 1);
     return made;
   }());
   return context.get();
@@ -48,7 +49,7 @@ Digest256 hmac_sha256(Bytes key, Bytes message) {
       EVP_MAC_final(context, reinterpret_cast<unsigned char*>(out.data()), &size, out.size()) == 1;
   // A zero digest that both ends take for a proof would be worse than stopping: this fails only
   // when the library is broken.
-  SP_ASSERT(made);
+  SP_ASSERT_OPENSSL(made);
   SP_ASSERT_OP(size, ==, out.size());
   return out;
 }

@@ -7,7 +7,7 @@
 
 #include <memory>
 
-#include "platform/base/assert.h"
+#include "platform/crypto/fips.h"
 
 namespace sp::wire {
 namespace {
@@ -52,7 +52,7 @@ Number prime_of(uint32_t bits) {
                      EVP_PKEY_paramgen(context.get(), &parameters) == 1 &&
                      EVP_PKEY_get_bn_param(parameters, OSSL_PKEY_PARAM_FFC_P, &prime) == 1;
   EVP_PKEY_free(parameters);
-  SP_ASSERT(found);
+  SP_ASSERT_OPENSSL(found);
   return {prime, BN_clear_free};
 }
 
@@ -63,7 +63,7 @@ Secret power(const Number& base, Bytes exponent, const Number& prime) {
   const bool made = BN_mod_exp_mont_consttime(result.get(), base.get(), number_of(exponent).get(),
                                               prime.get(), context.get(), nullptr) == 1 &&
                     BN_bn2binpad(result.get(), room_in(out), static_cast<int>(out.size())) > 0;
-  SP_ASSERT(made);
+  SP_ASSERT_OPENSSL(made);
   return out;
 }
 
@@ -76,7 +76,7 @@ Secret digest(Hash hash, std::initializer_list<Bytes> parts) {
   Secret out(size_of(hash));
   const int made =
       EVP_Digest(octets(all), all.size(), room_in(out), nullptr, method_of(hash), nullptr);
-  SP_ASSERT(made == 1);
+  SP_ASSERT_OPENSSL(made == 1);
   return out;
 }
 
@@ -85,7 +85,7 @@ Secret hmac(Hash hash, Bytes key, std::initializer_list<Bytes> parts) {
   Secret out(size_of(hash));
   const auto* const made = HMAC(method_of(hash), octets(key), static_cast<int>(key.size()),
                                 octets(all), all.size(), room_in(out), nullptr);
-  SP_ASSERT(made != nullptr);
+  SP_ASSERT_OPENSSL(made != nullptr);
   return out;
 }
 

@@ -4,6 +4,7 @@
 #include <openssl/ssl.h>
 
 #include <algorithm>
+#include "platform/crypto/fips.h"
 
 namespace sp::wire {
 
@@ -28,7 +29,7 @@ Error tls_error() {
 TlsContext::TlsContext(const crypto::KeyPair& key)
     : context_(SSL_CTX_new(TLS_method()), SSL_CTX_free) {
   SSL_CTX* const context = context_.get();
-  SP_ASSERT(context != nullptr);
+  SP_ASSERT_OPENSSL(context != nullptr);
   // Both ends are ours, so the host's openssl.cnf must not change what they offer.
   SSL_CTX_set_security_level(context, 2);
   SSL_CTX_set_block_padding(context, 0);
@@ -51,17 +52,18 @@ TlsContext::TlsContext(const crypto::KeyPair& key)
       SSL_CTX_set1_client_sigalgs_list(context, "ed25519") == 1 &&
       SSL_CTX_use_certificate(context, crypto::certificate_of(key).get()) == 1 &&
       SSL_CTX_use_PrivateKey(context, crypto::openssl_key(key).get()) == 1;
-  SP_ASSERT(is_configured);
+  SP_ASSERT_OPENSSL(is_configured);
 }
 
 TlsSession::TlsSession(const TlsContext& context, const Options& options, Bytes& input)
     : input_(input),
       key_update_records_(options.key_update_records),
       ssl_(SSL_new(context.context_.get()), SSL_free) {
-  SP_ASSERT(ssl_ != nullptr);
+  SP_ASSERT_OPENSSL(ssl_ != nullptr);
   BIO* const bio = new_bio(*this);
   SSL_set_bio(ssl_.get(), bio, bio);
-  if (options.prefers_aes_256) SP_ASSERT(SSL_set_ciphersuites(ssl_.get(), aes_256_first) == 1);
+  if (options.prefers_aes_256)
+    SP_ASSERT_OPENSSL(SSL_set_ciphersuites(ssl_.get(), aes_256_first) == 1);
   if (options.is_accepting)
     SSL_set_accept_state(ssl_.get());
   else
@@ -72,7 +74,7 @@ TlsSession::TlsSession(const TlsContext& context, const Options& options, Bytes&
 BIO* TlsSession::new_bio(TlsSession& session) {
   static const BIO_METHOD* const method = [] {
     BIO_METHOD* const made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "sp path");
-    SP_ASSERT(made != nullptr);
+    SP_ASSERT_OPENSSL(made != nullptr);
     BIO_meth_set_read_ex(made, read_input);
     BIO_meth_set_write_ex(made, write_output);
     BIO_meth_set_ctrl(
@@ -80,7 +82,7 @@ BIO* TlsSession::new_bio(TlsSession& session) {
     return made;
   }();
   BIO* const bio = BIO_new(method);
-  SP_ASSERT(bio != nullptr);
+  SP_ASSERT_OPENSSL(bio != nullptr);
   BIO_set_data(bio, &session);
   BIO_set_init(bio, 1);
   return bio;
@@ -139,9 +141,10 @@ std::optional<crypto::Key> TlsSession::peer_key() const {
 
 crypto::Key TlsSession::binding(Bytes context) const {
   crypto::Key secret;
-  SP_ASSERT(SSL_export_keying_material(ssl_.get(), crypto::writable_octets(secret), secret.size(),
-                                       binding_label.data(), binding_label.size(),
-                                       crypto::octets(context), context.size(), 1) == 1);
+  SP_ASSERT_OPENSSL(SSL_export_keying_material(ssl_.get(), crypto::writable_octets(secret),
+                                               secret.size(), binding_label.data(),
+                                               binding_label.size(), crypto::octets(context),
+                                               context.size(), 1) == 1);
   return secret;
 }
 

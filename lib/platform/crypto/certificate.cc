@@ -3,7 +3,7 @@
 #include <openssl/evp.h>
 #include <openssl/x509.h>
 
-#include "platform/base/assert.h"
+#include "platform/crypto/fips.h"
 
 namespace sp::crypto {
 
@@ -12,7 +12,7 @@ Owned<EVP_PKEY> openssl_key(const KeyPair& pair) {
   Owned<EVP_PKEY> key(
       EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, nullptr, octets(secret), secret.size()),
       EVP_PKEY_free);
-  SP_ASSERT(key != nullptr);
+  SP_ASSERT_OPENSSL(key != nullptr);
   return key;
 }
 
@@ -20,7 +20,7 @@ Owned<X509> certificate_of(const KeyPair& pair) {
   const Owned<EVP_PKEY> key = openssl_key(pair);
   Owned<X509> certificate(X509_new(), X509_free);
   X509* const raw = certificate.get();
-  SP_ASSERT(raw != nullptr);
+  SP_ASSERT_OPENSSL(raw != nullptr);
   X509_NAME* const name = X509_get_subject_name(raw);
   const Bytes common_name = as_bytes("sp node");
   // RFC 5280, 4.1.2.5 gives the date that means "no expiry".
@@ -33,7 +33,7 @@ Owned<X509> certificate_of(const KeyPair& pair) {
       ASN1_TIME_set_string(X509_getm_notBefore(raw), "700101000000Z") == 1 &&
       ASN1_TIME_set_string(X509_getm_notAfter(raw), "99991231235959Z") == 1 &&
       X509_set_pubkey(raw, key.get()) == 1 && X509_sign(raw, key.get(), nullptr) > 0;
-  SP_ASSERT(is_made);
+  SP_ASSERT_OPENSSL(is_made);
   return certificate;
 }
 

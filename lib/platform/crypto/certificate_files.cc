@@ -9,7 +9,7 @@
 #include <cctype>
 #include <ctime>
 
-#include "platform/base/assert.h"
+#include "platform/crypto/fips.h"
 
 namespace sp::crypto {
 
@@ -168,7 +168,7 @@ std::string refusal_of_client(const CertificatePath& path, int64_t now_s) {
   const Owned<STACK_OF(X509)> sent(sk_X509_new_null(),
                                    [](STACK_OF(X509) * all) { sk_X509_free(all); });
   const Owned<X509_STORE_CTX> client(X509_STORE_CTX_new(), X509_STORE_CTX_free);
-  SP_ASSERT(trusted && sent && client);
+  SP_ASSERT_OPENSSL(trusted && sent && client);
   for (X509* const one : path) sk_X509_push(sent.get(), one);
   if (X509_STORE_add_cert(trusted.get(), path.back()) != 1 ||
       X509_STORE_CTX_init(client.get(), trusted.get(), path.front(), sent.get()) != 1)

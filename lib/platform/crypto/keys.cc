@@ -4,8 +4,8 @@
 #include <openssl/evp.h>
 #include <openssl/kdf.h>
 
-#include "platform/base/assert.h"
 #include "platform/crypto/certificate.h"
+#include "platform/crypto/fips.h"
 
 namespace sp::crypto {
 
@@ -18,7 +18,7 @@ static_assert(sizeof(PublicKey) == 2 * sizeof(Key));
 Key public_half(const EVP_PKEY* key) {
   Key half;
   size_t size = half.size();
-  SP_ASSERT(EVP_PKEY_get_raw_public_key(key, writable_octets(half), &size) == 1);
+  SP_ASSERT_OPENSSL(EVP_PKEY_get_raw_public_key(key, writable_octets(half), &size) == 1);
   return half;
 }
 
@@ -27,7 +27,7 @@ Owned<EVP_PKEY> sealing_key(const Key& seed) {
   Owned<EVP_PKEY> key(
       EVP_PKEY_new_raw_private_key(EVP_PKEY_X25519, nullptr, octets(secret), secret.size()),
       EVP_PKEY_free);
-  SP_ASSERT(key != nullptr);
+  SP_ASSERT_OPENSSL(key != nullptr);
   return key;
 }
 
@@ -40,8 +40,8 @@ std::optional<Key> shared_secret(EVP_PKEY* own, const Key& other) {
   const Owned<EVP_PKEY_CTX> context(EVP_PKEY_CTX_new(own, nullptr), EVP_PKEY_CTX_free);
   Key secret;
   size_t size = secret.size();
-  if (peer && context && EVP_PKEY_derive_init(context.get()) == 1 &&
-      EVP_PKEY_derive_set_peer(context.get(), peer.get()) == 1 &&
+  SP_ASSERT_OPENSSL(context && EVP_PKEY_derive_init(context.get()) == 1);
+  if (peer && EVP_PKEY_derive_set_peer(context.get(), peer.get()) == 1 &&
       EVP_PKEY_derive(context.get(), writable_octets(secret), &size) == 1)
     return secret;
   ERR_clear_error();
@@ -56,8 +56,8 @@ Owned<EVP_CIPHER_CTX> seal_cipher(const Key& shared, const Key& sender, const Ke
   const Key key = derive_key(material.view(), "sp sealed message 1");
   constexpr std::array<std::byte, 12> nonce{};
   Owned<EVP_CIPHER_CTX> cipher(EVP_CIPHER_CTX_new(), EVP_CIPHER_CTX_free);
-  SP_ASSERT(cipher && EVP_CipherInit_ex(cipher.get(), EVP_aes_256_gcm(), nullptr, octets(key),
-                                        octets(nonce), encrypts ? 1 : 0) == 1);
+  SP_ASSERT_OPENSSL(cipher && EVP_CipherInit_ex(cipher.get(), EVP_aes_256_gcm(), nullptr,
+                                                octets(key), octets(nonce), encrypts ? 1 : 0) == 1);
   return cipher;
 }
 
@@ -73,8 +73,8 @@ bool run_cipher(EVP_CIPHER_CTX* cipher, Bytes in, MutableBytes out) {
 
 Key sha256(Bytes message) {
   Key digest;
-  SP_ASSERT(EVP_Digest(message.data(), message.size(), writable_octets(digest), nullptr,
-                       EVP_sha256(), nullptr) == 1);
+  SP_ASSERT_OPENSSL(EVP_Digest(message.data(), message.size(), writable_octets(digest), nullptr,
+                               EVP_sha256(), nullptr) == 1);
   return digest;
 }
 
@@ -90,7 +90,7 @@ Key derive_key(Bytes secret, std::string_view purpose) {
       EVP_PKEY_CTX_add1_hkdf_info(context, octets(as_bytes(purpose)),
                                   static_cast<int>(purpose.size())) == 1 &&
       EVP_PKEY_derive(context, writable_octets(key), &size) == 1;
-  SP_ASSERT(is_derived);
+  SP_ASSERT_OPENSSL(is_derived);
   return key;
 }
 
@@ -118,10 +118,10 @@ Signature KeyPair::sign(Bytes message) const {
   const Owned<EVP_MD_CTX> context(EVP_MD_CTX_new(), EVP_MD_CTX_free);
   Signature signature;
   size_t size = signature.size();
-  SP_ASSERT(context &&
-            EVP_DigestSignInit(context.get(), nullptr, nullptr, nullptr, key.get()) == 1);
-  SP_ASSERT(EVP_DigestSign(context.get(), writable_octets(signature), &size, octets(message),
-                           message.size()) == 1);
+  SP_ASSERT_OPENSSL(context &&
+                    EVP_DigestSignInit(context.get(), nullptr, nullptr, nullptr, key.get()) == 1);
+  SP_ASSERT_OPENSSL(EVP_DigestSign(context.get(), writable_octets(signature), &size,
+                                   octets(message), message.size()) == 1);
   return signature;
 }
 
@@ -147,9 +147,9 @@ std::optional<std::vector<std::byte>> seal(const Key& sealing, Bytes message,
   std::vector<std::byte> sealed(message.size() + seal_overhead_bytes);
   std::ranges::copy(sender, sealed.begin());
   const auto cipher = seal_cipher(*shared, sender, sealing, purpose, true);
-  SP_ASSERT(run_cipher(cipher.get(), message, MutableBytes(sealed).subspan(sender.size())));
-  SP_ASSERT(EVP_CIPHER_CTX_ctrl(cipher.get(), EVP_CTRL_GCM_GET_TAG, seal_tag_bytes,
-                                MutableBytes(sealed).last(seal_tag_bytes).data()) == 1);
+  SP_ASSERT_OPENSSL(run_cipher(cipher.get(), message, MutableBytes(sealed).subspan(sender.size())));
+  SP_ASSERT_OPENSSL(EVP_CIPHER_CTX_ctrl(cipher.get(), EVP_CTRL_GCM_GET_TAG, seal_tag_bytes,
+                                        MutableBytes(sealed).last(seal_tag_bytes).data()) == 1);
   return sealed;
 }
 
@@ -161,8 +161,8 @@ std::optional<std::vector<std::byte>> KeyPair::unseal(Bytes sealed,
   if (!shared) return std::nullopt;
   auto tag = load<std::array<std::byte, seal_tag_bytes>>(sealed.last(seal_tag_bytes));
   const auto cipher = seal_cipher(*shared, sender, public_.sealing, purpose, false);
-  SP_ASSERT(EVP_CIPHER_CTX_ctrl(cipher.get(), EVP_CTRL_GCM_SET_TAG, seal_tag_bytes, tag.data()) ==
-            1);
+  SP_ASSERT_OPENSSL(
+      EVP_CIPHER_CTX_ctrl(cipher.get(), EVP_CTRL_GCM_SET_TAG, seal_tag_bytes, tag.data()) == 1);
   std::vector<std::byte> message(sealed.size() - seal_overhead_bytes);
   if (run_cipher(cipher.get(), sealed.subspan(sender.size(), message.size()), message))
     return message;
