@@ -8,13 +8,13 @@ TIME ?= 600
 Q := $(if $(V),,@)
 # $(COMPILE) FOLDER [TARGET...]
 COMPILE := JOBS=$(JOBS) V=$(V) tests/style/compile.sh
-DEPS := $(addprefix deps-,build demo deb watch format tidy test test-all html)
+DEPS := $(addprefix deps-,build demo deb deb-portable rpm watch format tidy test test-all html)
 # Packages, installations and benchmarks have a build of their own, in which everything is fully optimised.
 RELEASE := $(BUILD)-release$(if $(PGO),-pgo)
 RUN_TESTS := JOBS=$(JOBS) tests/run.sh
 
 .DEFAULT_GOAL := programs
-.PHONY: build configure programs deb install-compat demo test test-all test-rest check release html tidy format sanitize sanitize-build fuzz bench profile seeds system-seeds soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
+.PHONY: build configure programs deb deb-portable rpm portable-host install-compat demo test test-all test-rest check release html tidy format sanitize sanitize-build fuzz bench profile seeds system-seeds soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
 # Only one target at a time can install packages. The compiler and the tests have their own JOBS.
 .NOTPARALLEL:
 
@@ -41,6 +41,8 @@ help:
 	@echo "make install    DESTDIR=, PREFIX=$(PREFIX): programs, units, man pages, completions"
 	@echo "make install-compat  the same for the commands that drivers of clouds call: storpool(8)"
 	@echo "make deb        the Debian packages sp and sp-compat, into $(BUILD)/; then see man/sp-install.7"
+	@echo "make deb-portable  the same with their libraries, for any recent Debian, Ubuntu or Proxmox, into $(BUILD)/portable/"
+	@echo "make rpm        the same as RPM packages, for RHEL 9 and later, into $(BUILD)/; see docs/platforms.md"
 	@echo "make deps       install all Debian packages that any target needs (root); each target also installs its own"
 	@echo "make deps-watch install what examples/local-cluster.sh watch needs (root)"
 	@echo "make completions  write the bash completions again from the --help of the commands"
@@ -159,6 +161,15 @@ install-compat: release
 
 deb: deps-deb release
 	$(Q)BUILD=$(RELEASE) OUT=$(or $(OUT),$(BUILD)) packaging/deb.sh
+
+portable-host:
+	$(Q)packaging/portable/check-host.sh
+
+deb-portable: portable-host deps-deb-portable release
+	$(Q)BUILD=$(RELEASE) OUT=$(or $(OUT),$(BUILD)/portable) PORTABLE=1 packaging/deb.sh
+
+rpm: portable-host deps-rpm release
+	$(Q)BUILD=$(RELEASE) OUT=$(or $(OUT),$(BUILD)) packaging/rpm.sh
 
 completions: programs
 	$(Q)completions/table.sh $(BUILD)/bin >$(BUILD)/commands.tsv

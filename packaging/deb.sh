@@ -1,23 +1,15 @@
 #!/usr/bin/env bash
 # make deb: the Debian packages sp and sp-compat, of the programs in $BUILD, into $OUT (that folder too, by default). They hold what
 # `make install` and `make install-compat` install. VERSION= names them; COMPRESS=none is for tests.
+# With PORTABLE=1 (make deb-portable), they bundle their libraries, and do not depend on one release of Debian.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-export BUILD=${BUILD:-build} PREFIX=/usr
-out=${OUT:-$BUILD}
-umask 022
-stage=$(mktemp -d)
-trap 'rm -rf "$stage"' EXIT
-
-# A later commit makes a later version, so that apt takes it for an upgrade.
-SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || stat -c %Y CHANGELOG.md)}
-export SOURCE_DATE_EPOCH
-release=$(sed -nE 's/^project\(sp VERSION ([0-9.]+) .*/\1/p' CMakeLists.txt)
-version=${VERSION:-$release+$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d.%H%M%S)}
+# shellcheck source=packaging/stage.sh
+. packaging/stage.sh
+: "${stage:?}" "${out:?}" "${release:?}" "${version:?}" "${maintainer:?}"
 architecture=$(dpkg --print-architecture)
-maintainer="${DEBFULLNAME:-The sp maintainers} <${DEBEMAIL:-sp@packages.invalid}>"
 
-# Debian 12 has units and rules in /lib, and compressed pages.
+# Debian 12 has units and rules in /lib.
 follow_policy() { # package, its root
   local folder docs=$2/usr/share/doc/$1
   for folder in systemd udev; do
@@ -28,26 +20,30 @@ follow_policy() { # package, its root
   cp packaging/copyright "$docs/"
   printf '%s (%s) unstable; urgency=medium\n\n  * See /usr/share/doc/sp/CHANGELOG.md.\n\n -- %s  %s\n' \
     sp "$version" "$maintainer" "$(date -Ru -d "@$SOURCE_DATE_EPOCH")" >"$docs/changelog"
-  find "$2/usr/share/man" "$docs/changelog" -type f -exec gzip -9n {} +
+  gzip -9n "$docs/changelog"
+  if [ -d "$2/usr/share/licenses" ]; then
+    sed -i "/^Upstream-Name:/a Comment: The licences of the bundled libraries are in /usr/share/licenses/$1." "$docs/copyright"
+    install -D -m 644 packaging/portable/lintian-overrides "$2/usr/share/lintian/overrides/$1"
+  fi
   chmod -R u+w,go-w,a+rX "$2"
 }
 
 # The packages of the libraries that these programs load.
 libraries() {
+  if [ -n "${PORTABLE:-}" ]; then
+    echo 'libc6 (>= 2.34), libgcc-s1, libssl3t64 | libssl3'
+    return
+  fi
   mkdir -p "$stage/debian"
   echo 'Source: sp' >"$stage/debian/control"
   echo "libsp $release sp" >"$stage/debian/shlibs.local"
   (cd "$stage" && dpkg-shlibdeps -O --warnings=0 -l"$stage/sp/usr/lib/sp" -xsp "$@") | sed 's/^shlibs:Depends=//'
 }
 
-pack() { # package, the script that installs it
-  local root=$stage/$1 file programs=() script depends
-  DESTDIR=$root "$2" >/dev/null
+pack() { # package
+  local root=$stage/$1 programs script depends
   follow_policy "$1" "$root"
-  while read -r file; do
-    if [ "$(head -c 4 "$file")" = $'\x7fELF' ]; then programs+=("$file"); fi
-  done < <(find "$root/usr/sbin" "$root/usr/lib" -type f)
-  strip --remove-section=.comment --remove-section=.note "${programs[@]}"
+  mapfile -t programs < <(elf_files "$root"/usr/{sbin,lib})
   mkdir "$root/DEBIAN"
   depends=$(libraries "${programs[@]}")
   {
@@ -65,6 +61,11 @@ pack() { # package, the script that installs it
   echo "$out/${1}_${version}_$architecture.deb"
 }
 
-mkdir -p "$out"
-pack sp packaging/install.sh
-pack sp-compat packaging/install-compat.sh
+stage_packages
+if [ -n "${PORTABLE:-}" ]; then
+  # shellcheck source=packaging/portable/bundle.sh
+  . packaging/portable/bundle.sh
+  bundle_libraries
+fi
+pack sp
+pack sp-compat

@@ -30,7 +30,7 @@ install -D -m 644 packaging/systemd/fuse-mounts.conf "$root/lib/systemd/system/v
 install -D -m 644 packaging/systemd/fuse-mounts.conf "$root/lib/systemd/system/var-lib-sp-nfs-.mount.d/50-storpool.conf"
 for section in 1 5 7 8; do install -D -m 644 -t "$root/share/man/man$section" man/sp*."$section"; done
 for program in "$build"/bin/sp-*; do
-  install -m 644 completions/sp.bash "$root/share/bash-completion/completions/${program##*/}"
+  ln -sf sp "$root/share/bash-completion/completions/${program##*/}"
 done
 install -m 755 cmd/sp.sh "$root/sbin/sp"
 install -m 644 completions/sp.bash "$root/share/bash-completion/completions/sp"

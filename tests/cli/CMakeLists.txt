@@ -10,5 +10,5 @@ foreach(suite ${suites})
   set_tests_properties(cli_${name} PROPERTIES LABELS "cli;quick" TIMEOUT 300
     ENVIRONMENT "SP_BIN=${CMAKE_BINARY_DIR}/bin;SP_SOURCE=${CMAKE_SOURCE_DIR}")
 endforeach()
-# It needs the packages for series and alarms.
-set_tests_properties(cli_watch PROPERTIES LABELS cli)
+# They need the packages for series and alarms, and rpm.
+set_tests_properties(cli_portable cli_watch PROPERTIES LABELS cli)

@@ -6,7 +6,7 @@ setup() {
   cd "$BATS_TEST_TMPDIR"
   mkdir -p etc/systemd/system bin
   cp -a /etc/alternatives etc/
-  for program in getent dpkg-query systemctl; do ln -s /bin/true "bin/$program"; done
+  for program in getent systemd-sysusers systemd-tmpfiles systemctl; do ln -s /bin/true "bin/$program"; done
 }
 drop_in() {
   mkdir -p "etc/systemd/system/$1.service.d"

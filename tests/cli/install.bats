@@ -21,6 +21,16 @@ setup() {
   done < <(sed -nE 's/^\.Xr (sp[a-z.-]*) ([1-8]).*/\1.\2/p' "$SP_SOURCE"/man/*.[1-8] | sort -u)
 }
 
+@test "the installed documents have no dead links" {
+  while IFS=: read -r page target; do
+    [ -e "${page%/*}/$target" ] || fail "${page##*/} links to $target, which is not installed"
+  done < <(grep -roP --include='*.md' '\]\(\K[^):#]+(?=[)#])' "$root/share/doc/sp")
+}
+
+@test "a server has the capability without which it registers no buffers" {
+  for setting in CapabilityBoundingSet AmbientCapabilities; do grep -qx "$setting=CAP_IPC_LOCK" "$root/lib/systemd/system/sp-serve@.service"; done
+}
+
 @test "the HTTP services may open more files than they accept connections" {
   for unit in sp-mgmt sp-stat; do
     grep -qx LimitNOFILE=65536 "$root/lib/systemd/system/$unit.service" || fail "$unit lacks LimitNOFILE"

@@ -40,9 +40,12 @@ PagePlaces installed_page() {
   const auto above =
       std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path().parent_path();
   const auto folder = above / "share/sp/web";
-  if (folder.is_absolute() && std::filesystem::exists(folder / "index.html", ignored))
-    return {folder};
-  return {"/usr/share/sp/web"};
+  if (!folder.is_absolute() || !std::filesystem::exists(folder / "index.html", ignored))
+    return {"/usr/share/sp/web"};
+  // The RPM brings its own copy.
+  const auto dygraphs = above / "share/sp/dygraph.min.js";
+  if (std::filesystem::exists(dygraphs, ignored)) return {folder, dygraphs};
+  return {folder};
 }
 
 std::optional<PageFile> page_file(const PagePlaces& places, std::string_view path) {

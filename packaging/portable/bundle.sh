@@ -1,0 +1,81 @@
+# shellcheck shell=bash disable=SC2154,SC2016 # stage.sh sets the variables, and the loader expands $ORIGIN
+# Adds libraries and their licences to the packages of stage.sh, so that they need only glibc 2.34 and OpenSSL 3.
+# Each library stays a shared object that the user can replace, as the LGPL requires.
+packaging/portable/check-host.sh
+
+# Their code is compiled into the programs.
+header_packages=(libcli11-dev libtomlplusplus-dev nlohmann-json3-dev robin-map-dev)
+
+add_licence() { # our package, Debian's package, what we bundle of it
+  local folder=$stage/$1/usr/share/licenses/$1 notice=/usr/share/doc/$2/copyright source source_version text
+  source=$(dpkg-query -W -f '${source:Package}\n' "$2" | sort -u)
+  source_version=$(dpkg-query -W -f '${source:Version}\n' "$2" | sort -u)
+  install -D -m 644 "$notice" "$folder/$source.copyright"
+  # Debian's notices only refer to the common licences, which other systems do not have.
+  for text in /usr/share/common-licenses/*; do
+    if grep -qF "$text" "$notice"; then install -m 644 "$text" "$folder/"; fi
+  done
+  install -m 644 LICENSE packaging/portable/NOTICE "$folder/"
+  printf '%s\t%s=%s\n' "$3" "$source" "$source_version" >>"$folder/bundled.tsv"
+}
+
+debian_package_of() { # file
+  local path
+  path=$(realpath "$1")
+  # dpkg knows some files of /usr/lib by their path in /lib.
+  { dpkg-query -S "$path" "${path#/usr}" 2>/dev/null || true; } | cut -d: -f1 | grep -m 1 . ||
+    { echo "$1 is not from a Debian package, so its licence is unknown. Build with Debian's library." >&2; return 1; }
+}
+
+# Debian's shared libstdc++ needs glibc 2.36. This links its static archive into one with the same symbol versions.
+link_libstdcxx() { # Debian's shared library, the new one
+  nm -D --defined-only "$1" | awk '
+    split($3, part, "@@") == 2 { symbols[part[2]] = symbols[part[2]] part[1] "; " }
+    END { for (version in symbols) print version " { global: " symbols[version] (version == "GLIBCXX_3.4" ? "local: *; " : "") "};" }
+  ' | sort -V >"$stage/libstdc++.map"
+  gcc -shared -shared-libgcc -fPIC -O2 -s -o "$2" packaging/portable/arc4random.c \
+    -Wl,-soname,libstdc++.so.6,--no-undefined,--version-script,"$stage/libstdc++.map" \
+    -Wl,--whole-archive "$(g++ -print-file-name=libstdc++.a)" -Wl,--no-whole-archive -lm
+  strip --remove-section=.comment "$2"
+  chmod 644 "$2"
+}
+
+add_libraries() { # our package, its folder for libraries, program...
+  local loaded name path owner
+  loaded=$(env -u LD_LIBRARY_PATH -u LD_PRELOAD ldd "${@:3}" | awk '$2 == "=>" && $3 ~ /^\// { print $1, $3 }' | sort -u)
+  while read -r name path; do
+    case $name in
+      libsp-* | libc.so.* | libm.so.* | libgcc_s.so.* | libssl.so.* | libcrypto.so.*) continue ;;
+      libstdc++.so.*) link_libstdcxx "$path" "$stage/$1$2/$name" ;;
+      *) install -m 644 "$path" "$stage/$1$2/$name" ;;
+    esac
+    owner=$(debian_package_of "$path")
+    add_licence "$1" "$owner" "$2/$name"
+  done <<<"$loaded"
+}
+
+check_symbols() { elf_files "$stage"/sp{,-compat}/usr/{sbin,lib} | xargs -d '\n' packaging/portable/check-symbols.sh; }
+
+bundle_libraries() {
+  local programs program package
+  mapfile -t programs < <(elf_files "$stage"/sp{,-compat}/usr/sbin)
+  add_libraries sp /usr/lib/sp "${programs[@]}"
+  for package in "${header_packages[@]}"; do add_licence sp "$package" "headers of $package"; done
+  install -m 644 packaging/portable/{arc4random.c,bundle.sh} "$stage/sp/usr/share/licenses/sp/"
+  # Unlike RUNPATH, the RPATH of a program also applies to the libraries of its libraries. So these stay unchanged.
+  for program in "${programs[@]}"; do patchelf --force-rpath --set-rpath '$ORIGIN/../lib/sp' "$program"; done
+  check_symbols
+}
+
+# What the Debian packages get through their dependencies.
+bundle_for_rpm() {
+  local confget=$stage/sp-compat/usr/lib/storpool/confget
+  install -m 644 /usr/share/javascript/dygraphs/dygraph.min.js "$stage/sp/usr/share/sp/"
+  add_licence sp libjs-dygraphs /usr/share/sp/dygraph.min.js
+  rm "$confget"
+  install /usr/bin/confget "$confget"
+  add_licence sp-compat confget /usr/lib/storpool/confget
+  add_libraries sp-compat /usr/lib/storpool "$confget"
+  patchelf --set-rpath '$ORIGIN' "$confget"
+  check_symbols
+}
