@@ -138,8 +138,10 @@ void Disk::serve() {
 
 bool Disk::serve_one(uint32_t queue) {
   if (spare_.empty()) {
-    spare_.push_back(std::make_shared<Request>(
-        lifetime_.guard([this, token = options_.token](Request& ended) { finish(ended); })));
+    spare_.push_back(
+        std::make_shared<Request>(lifetime_.guard([this, token = options_.token](Request& ended) {
+          if (!ended.next_step(memory_, *options_.device)) finish(ended);
+        })));
   }
   if (!queues_[queue].ring->take(spare_.back()->chain)) return false;
   const std::shared_ptr<Request> request = std::move(spare_.back());

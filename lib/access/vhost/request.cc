@@ -1,6 +1,7 @@
 #include "access/vhost/request.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "platform/base/limits.h"
 
@@ -31,7 +32,17 @@ bool Request::start(GuestMemory& memory, client::BlockDevice* device, const std:
   status_address_ = chain.writable.take_last_byte();
   weight_ = request_weight_min;
   returns_data_ = false;
+  offset_ = end_ = returned_bytes_ = 0;
   answer_ = device == nullptr ? Answer::error : dispatch(memory, *device, serial);
+  return operations_ > 0;
+}
+
+bool Request::next_step(GuestMemory& memory, client::BlockDevice& device) {
+  if (offset_ == end_) return false;
+  end_step(memory);
+  if (!is_inside(device, offset_ / sector_bytes, end_ - offset_)) answer_ = Answer::error;
+  if (answer_ == Answer::ok)
+    answer_ = returns_data_ ? read_step(device) : write_step(memory, device);
   return operations_ > 0;
 }
 
@@ -61,9 +72,16 @@ Answer Request::read(client::BlockDevice& device, uint64_t sector) {
   if (chain.readable.size_bytes() > 0 || size > transfer_bytes_max ||
       !is_inside(device, sector, size))
     return Answer::error;
-  weight_ = std::max(weight_, size);
+  weight_ = std::clamp(size, weight_, step_bytes_max);
   returns_data_ = true;
-  const uint64_t begin = sector * sector_bytes, end = begin + size;
+  offset_ = sector * sector_bytes;
+  end_ = offset_ + size;
+  return read_step(device);
+}
+
+Answer Request::read_step(client::BlockDevice& device) {
+  const uint64_t end = std::min(end_, offset_ + step_bytes_max);
+  const uint64_t begin = std::exchange(offset_, end);
   // The device keeps a reference to each piece, so the list is complete before the first read.
   for (uint64_t at = begin; at < end; at += piece_bytes(at, end)) pieces_.emplace_back();
   uint64_t offset = begin;
@@ -82,8 +100,15 @@ Answer Request::write(GuestMemory& memory, client::BlockDevice& device, uint64_t
     return Answer::error;
   // A write that fails while it is copied would use this thread, and count against no limit.
   if (!chain.readable.are_in(memory)) return Answer::error;
-  weight_ = std::max(weight_, size);
-  const uint64_t begin = sector * sector_bytes, end = begin + size;
+  weight_ = std::clamp(size, weight_, step_bytes_max);
+  offset_ = sector * sector_bytes;
+  end_ = offset_ + size;
+  return write_step(memory, device);
+}
+
+Answer Request::write_step(GuestMemory& memory, client::BlockDevice& device) {
+  const uint64_t end = std::min(end_, offset_ + step_bytes_max);
+  const uint64_t begin = std::exchange(offset_, end);
   for (uint64_t at = begin; at < end; at += pieces_.back().size()) {
     pieces_.push_back(Buffer::allocate(piece_bytes(at, end)));
     if (!chain.readable.read(memory, pieces_.back().mutable_bytes())) return Answer::error;
@@ -121,18 +146,21 @@ client::BlockDevice::Done Request::operation() {
   };
 }
 
-uint32_t Request::finish(GuestMemory& memory) {
-  uint64_t written = 0;
+void Request::end_step(GuestMemory& memory) {
   for (const Buffer& piece : pieces_) {
     if (!returns_data_ || answer_ != Answer::ok) break;
     if (chain.writable.write(memory, piece.bytes()))
-      written += piece.size();
+      returned_bytes_ += piece.size();
     else
       answer_ = Answer::error;
   }
   pieces_.clear();
-  if (memory.write(status_address_, struct_bytes(answer_))) ++written;
-  return static_cast<uint32_t>(written);
+}
+
+uint32_t Request::finish(GuestMemory& memory) {
+  end_step(memory);
+  if (memory.write(status_address_, struct_bytes(answer_))) ++returned_bytes_;
+  return static_cast<uint32_t>(returned_bytes_);
 }
 
 }  // namespace sp::vhost

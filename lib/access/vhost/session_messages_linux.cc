@@ -19,6 +19,9 @@ namespace {
 // region stays usable for this time.
 constexpr auto removed_region_grace = std::chrono::seconds(5);
 
+// Cloud Hypervisor before 2026 asks for the configuration at its place among the MMIO registers.
+constexpr uint32_t mmio_config_offset = 256;
+
 Error malformed(const char* why) { return {Code::invalid, why}; }
 
 // Other anonymous inodes pass too. They can do no more than a guest that kicks all the time.
@@ -102,14 +105,15 @@ Status Session::set_features(Message& message) {
 
 Status Session::get_config(Message& message) {
   SP_TRY(const auto range, message.take<ConfigRange>());
-  if (uint64_t{range.offset} + range.size > config_bytes_max)
+  const uint32_t offset = range.offset == mmio_config_offset ? 0 : range.offset;
+  if (uint64_t{offset} + range.size > config_bytes_max)
     return malformed("the range is outside of the configuration");
   if (!is_fenced()) setup_.values.size_bytes = options_.disk.device->size_bytes();
   const auto config = disk_config(setup_.values.size_bytes, options_.disk.logical_sector_bytes);
   std::array<std::byte, config_bytes_max> space{};
   std::memcpy(space.data(), &config, sizeof config);
   Writer& reply = message.reply.emplace();
-  reply.raw(struct_bytes(range)).raw(Bytes(space).subspan(range.offset, range.size));
+  reply.raw(struct_bytes(range)).raw(Bytes(space).subspan(offset, range.size));
   return {};
 }
 
@@ -173,7 +177,7 @@ Status Session::set_log(Message& message) {
   SP_CHECK(map(log));
   setup_.log = std::move(log);
   memory_changed();
-  return message.answer(uint64_t{0});
+  return message.answer(setup_.log.range);  // rust-vmm needs this body, and QEMU takes any
 }
 
 Status Session::get_marks(Message& message) {

@@ -10,7 +10,8 @@ constexpr uint32_t queues_max = 256;
 constexpr uint32_t ring_entries_max = 1024;
 constexpr uint32_t segments_max = 126;  // with header and status, these fit a ring of 128 entries
 constexpr uint32_t segment_bytes_max = 256u << 10;
-constexpr uint32_t transfer_bytes_max = 32u << 20;
+// UEFI firmware ignores the two limits above, and reads a whole file into one buffer.
+constexpr uint32_t transfer_bytes_max = 1u << 30;
 constexpr uint32_t discard_bytes_max = 1u << 30;
 constexpr uint32_t sector_bytes = 512;  // the unit of requests, whatever the logical sector size
 constexpr size_t serial_bytes = 20;

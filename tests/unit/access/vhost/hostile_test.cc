@@ -1,4 +1,5 @@
 // What a guest can put into its ring.
+#include "platform/base/limits.h"
 #include "unit/access/vhost/rig.h"
 
 namespace sp::vhost::test {
@@ -85,6 +86,30 @@ TEST_CASE("a write that ends outside of the memory fails before anything is copi
   const uint64_t outside = rig.bytes.size();
   accesses_for(outside, data_at);  // the first request also starts the ring
   CHECK(accesses_for(data_at, outside) == accesses_for(outside, data_at));
+}
+
+TEST_CASE("a request above 32 MiB is served in steps") {
+  RawRig rig;
+  constexpr uint32_t size = 33u << 20, large_at = 1u << 30;
+  auto large = filled(size, 0);
+  for (uint32_t at = 0; at < size; at += 512) std::memcpy(&large[at], &at, sizeof at);
+  const auto content = large;
+  rig.memory.set_regions({{large_at, large}, {0, rig.bytes}});
+  CHECK(rig.ask({RequestType::write, 0, 8}, {large_at, size}) == Answer::ok);
+  CHECK(std::memcmp(rig.stored(4096, size).data(), content.data(), size) == 0);
+
+  std::memset(large.data(), 0, size);
+  rig.device.hold(true);
+  rig.put(header_at, RequestHeader{RequestType::read, 0, 8});
+  rig.offer(
+      {{header_at, 16, next, 1}, {large_at, size, writable | next, 2}, {status_at, 1, writable}});
+  CHECK(rig.device.operations_waiting() <= step_bytes_max / limits::io_bytes_max + 1);
+  rig.device.hold(false);
+  rig.run_back_end();
+  CHECK(rig.get<UsedEntry>(rig.layout.used + rig.layout.used_at(1)).written_bytes == size + 1);
+  CHECK(std::memcmp(large.data(), content.data(), size) == 0);
+  CHECK(rig.ask({RequestType::read}, {large_at + size / 2, size, writable}) == Answer::error);
+  CHECK(rig.ask({RequestType::flush}, {data_at, 0}) == Answer::ok);
 }
 
 TEST_CASE("a senseless ring stops its queue") {

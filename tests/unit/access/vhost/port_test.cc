@@ -135,6 +135,14 @@ struct Machine {
 
 }  // namespace
 
+TEST_CASE("Cloud Hypervisor finds the configuration at offset 256") {
+  Service service;
+  Machine machine(service);
+  const Parcel reply = machine.ask(Control::get_config, ConfigRange{256, 60});
+  CHECK(load<ConfigRange>(reply.bytes).offset == 256);
+  CHECK(load<uint64_t>(Bytes(reply.bytes).subspan(sizeof(ConfigRange))) == device_bytes / 512);
+}
+
 TEST_CASE("a connection goes on after a restart at each message and with an open request") {
   Service service;
   Machine machine(service);
@@ -227,7 +235,8 @@ TEST_CASE("a device that starts during a migration waits for the new dirty log")
     service.idle();
     CHECK(!machine.guest->has_answers());
     const os::Fd log = create_memory_file("log", 8).value();
-    machine.ask(Control::set_log, FileRange{8}, log);
+    const Parcel reply = machine.ask(Control::set_log, FileRange{8}, log);
+    CHECK(std::ranges::equal(reply.bytes, struct_bytes(FileRange{8})));
     machine.wait_for_answers(round);
     uint64_t pages = 0;
     REQUIRE(::pread(log.number(), &pages, sizeof pages, 0) == 8);
