@@ -263,3 +263,12 @@ init() { run sp-disk-init --cluster 1122334455667788 --sparse --format=tsv --no-
   assert_failure 2
   assert_output --partial "node.1.server.1.cpu: CPU 8191 does not exist"
 }
+
+@test "the shared lock of udev fails no command, and the exclusive lock of an earlier release does" {
+  make_drive 200M
+  init --id 7 "$drive"
+  flock --shared "$drive" sp-disk-check "$drive"
+  run flock --exclusive "$drive" sp-disk-check "$drive"
+  assert_failure
+  assert_output --partial "in use by another process"
+}

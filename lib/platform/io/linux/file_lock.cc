@@ -60,6 +60,18 @@ Status prepare_new(const OwnedFd& fd, const std::string& path, const OpenOptions
   return make_name_durable(path);
 }
 
+// O_EXCL keeps out our programs of all releases. The lock keeps out partitioners. It is shared,
+// because udev needs a shared lock for each event of the drive. udev also takes an exclusive lock
+// for a moment, to read the partition table after a writer has closed the drive.
+bool lock_claimed_drive(int fd) {
+  constexpr int pauses_max = 50, pause_us = 5000;
+  for (int pauses = 0; flock(fd, LOCK_SH | LOCK_NB) != 0; ++pauses) {
+    if (errno != EWOULDBLOCK || pauses == pauses_max) return false;
+    usleep(pause_us);
+  }
+  return true;
+}
+
 }  // namespace
 
 OwnedFd::~OwnedFd() {
@@ -112,7 +124,7 @@ Result<OpenedFile> open_locked(const std::string& path, const OpenOptions& optio
   struct stat about {};
   // A path that only sp-grant can follow may be a device. Linux ignores O_EXCL for other files.
   const bool may_be_device = stat(path.c_str(), &about) != 0 || S_ISBLK(about.st_mode);
-  if (may_be_device && options.exclusive) flags |= O_EXCL;
+  if (may_be_device) flags |= O_EXCL;  // a device is never shared
   OpenedFile opened;
   opened.fd = OwnedFd(open_granted(path, flags));
   const int fd = opened.fd.get();
@@ -126,7 +138,9 @@ Result<OpenedFile> open_locked(const std::string& path, const OpenOptions& optio
     return Error(Code::invalid, path + " is neither a file nor a block device");
   }
   if (fcntl(fd, F_SETFL, 0) != 0) return system_error(path, "set flags", errno);
-  if (flock(fd, (options.exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0) {
+  const bool is_claimed = opened.is_block_device && may_be_device;
+  if (!(is_claimed ? lock_claimed_drive(fd)
+                   : flock(fd, (options.exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) == 0)) {
     if (errno != EWOULDBLOCK) return system_error(path, "lock", errno);
     return Error(Code::refused, path + " is in use by another process (lslocks names it)");
   }

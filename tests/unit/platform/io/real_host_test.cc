@@ -465,6 +465,9 @@ TEST_CASE("a block device is a disk, held exclusively") {
     auto disk = rig.host(0).disks.open(path, {});
     if (!disk.ok()) FAIL(disk.error().message());
     CHECK((*disk)->size_bytes() == 8 << 20);
+    // udev takes the first lock. Earlier releases and partitioners take the second.
+    CHECK(std::system(("flock --shared --nonblock " + path + " true").c_str()) == 0);
+    CHECK(std::system(("flock --exclusive --nonblock " + path + " true").c_str()) != 0);
     CHECK(rig.host(0).disks.open(path, {}).error().code() == Code::refused);
     CHECK(rig.host(0).disks.open(path, {OpenOptions::Mode::create, 4096}).error().code() ==
           Code::exists);
