@@ -55,6 +55,7 @@ Result<Driver*> AttachManager::choose(const AttachRequest& request) const {
   if (const auto found = left_behind_.find(request.id);
       found != left_behind_.end() && found->second != Way::vhost)
     return driver(found->second);
+  if (!request.way && refused_by_ublk_.contains(request.id)) return driver(Way::nbd);
   if (!request.way) return drivers_.front().get();
   if (Driver* wanted = driver(*request.way); wanted != nullptr) return wanted;
   return Error(Code::not_found, "attaching by " + std::string(way_name(*request.way)) +
@@ -222,7 +223,14 @@ void AttachManager::attach(AttachRequest request, std::unique_ptr<client::BlockD
 
 void AttachManager::made(const std::string& name, Result<std::string> node, Attached attached) {
   AttachedDevice& device = devices_.at(name);
+  refused_by_ublk_.erase(device.id);
   if (!node.ok()) {
+    if (device.way == Way::ublk && node.error().code() == Code::not_authorised &&
+        driver(Way::nbd) != nullptr) {
+      refused_by_ublk_.insert(device.id);
+      host_.log.warning("the kernel refuses another ublk device; this volume will use nbd",
+                        {{"name", name}});
+    }
     host_.log.error("volume not attached", {{"name", name}, {"why", node.error().message()}});
     devices_.erase(name);
     return attached.call_once(std::move(node));

@@ -121,8 +121,9 @@ class AttachManager {
   AttachOptions options_;
   std::vector<std::unique_ptr<Driver>> drivers_;
   std::map<uint64_t, Way> left_behind_;
-  std::set<uint64_t> sweeping_;  // those of them that are being taken down
-  std::set<uint64_t> given_up_;  // those of them that could not be taken over
+  std::set<uint64_t> sweeping_;         // those of them that are being taken down
+  std::set<uint64_t> given_up_;         // those of them that could not be taken over
+  std::set<uint64_t> refused_by_ublk_;  // their next attach() uses nbd
   std::map<std::string, AttachedDevice> devices_;
   std::map<uint64_t, OwnerMark> owners_;  // of the devices, and of what is left behind
 };

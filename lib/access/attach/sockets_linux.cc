@@ -2,6 +2,7 @@
 
 #include <grp.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -48,6 +49,18 @@ struct SocketFiles {
     return {};
   }
 
+  // The new socket keeps the label that sp-confine gave to the old one, so its guest can reconnect.
+  Status listen() {
+    constexpr char attribute[] = "security.selinux";
+    char label[256];
+    const ssize_t size = ::getxattr(path().c_str(), attribute, label, sizeof label);
+    SP_CHECK(os::make_folder(options.folder));
+    SP_CHECK(remove_link(options.folder, number));
+    SP_TRY(saved.files.front(), vhost::listen_at(path()));
+    if (size > 0) ::setxattr(path().c_str(), attribute, label, static_cast<size_t>(size), 0);
+    return {};
+  }
+
   Status open() {
     SP_CHECK(fetch());  // a new park would replace the one with the connection
     connection_lost = exists() && !park;
@@ -59,11 +72,7 @@ struct SocketFiles {
       saved = {};
       saved.files.emplace_back();
     }
-    if (!exists() || connection_lost) {
-      SP_CHECK(os::make_folder(options.folder));
-      SP_CHECK(remove_link(options.folder, number));
-      SP_TRY(saved.files.front(), vhost::listen_at(path()));
-    }
+    if (!exists() || connection_lost) SP_CHECK(listen());
     if (options.group && ::chown(path().c_str(), static_cast<uid_t>(-1), *options.group) != 0)
       return os::system_error("give " + path() + " to vhost_group", errno);
     if (::chmod(path().c_str(), options.group ? 0660 : 0600) != 0)

@@ -13,6 +13,7 @@
 #include "access/attach/loop_linux.h"
 #include "access/attach/sectors.h"
 #include "access/attach/ublk_queue_linux.h"
+#include "access/attach/udev_linux.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
 #include "platform/io/linux/real_host.h"
@@ -88,7 +89,14 @@ Result<uint32_t> add(uint64_t key, uint64_t size_bytes, uint32_t sector_bytes, b
   info.device = ublk::any_device;
   info.flags = wanted_features | ublk::feature_ioctl_encoding;
   info.server_flags = mark | key;
-  SP_CHECK(control(ublk::add_device, ublk::any_device, &info, sizeof info, 0, "add a ublk device"));
+  const Status added =
+      control(ublk::add_device, ublk::any_device, &info, sizeof info, 0, "add a ublk device");
+  if (!added.ok() && added.error().code() == Code::not_authorised)
+    return Error(Code::not_authorised,
+                 added.error().message() +
+                     "; some kernels allow only 64 devices: raise the parameter ublks_max of the "
+                     "module ublk_drv, or use nbd");
+  SP_CHECK(added);
   ublk::Parameters parameters{};
   parameters.size = sizeof parameters;
   parameters.types = ublk::type_basic | ublk::type_discard;
@@ -105,6 +113,7 @@ Result<uint32_t> add(uint64_t key, uint64_t size_bytes, uint32_t sector_bytes, b
   Status status = control(ublk::set_parameters, info.device, &parameters, sizeof parameters, 0,
                           "set its parameters");
   if (status.ok()) status = wait_for("/dev/ublkc" + std::to_string(info.device));
+  mark_ublk_for_udev(node_of(info.device), status.ok());
   if (status.ok()) return info.device;
   (void)control(ublk::delete_device, info.device, nullptr, 0, 0, "delete it");
   return std::move(status).error();
@@ -140,6 +149,7 @@ Result<uint32_t> number_of(uint64_t key) {
 // The kernel notices the death of the old server within moments; until then recovery is refused as
 // busy.
 Status begin_recovery(uint32_t number) {
+  mark_ublk_for_udev(node_of(number), true);
   Status status;
   for (int i = 0; i < polls_max; ++i) {
     status = control(ublk::start_recovery, number, nullptr, 0, 0,
@@ -154,6 +164,7 @@ Status begin_recovery(uint32_t number) {
 // new one refuse it.
 Status delete_device(uint32_t number, bool force) {
   const std::string what = "delete " + node_of(number);
+  mark_ublk_for_udev(node_of(number), false);
   if (force && control(ublk::delete_device_async, number, nullptr, 0, 0, what).ok())
     return ok_status();
   return control(ublk::delete_device, number, nullptr, 0, 0, what);

@@ -103,6 +103,14 @@ Status tell_udev(const std::string& node, const std::vector<std::string>& paths)
   return ok_status();
 }
 
+void mark_ublk_for_udev(const std::string& node, bool is_ours) {
+  const std::string marks = "/run/storpool/ublk", path = marks + "/" + kernel_name(node);
+  if (!is_ours)
+    ::unlink(path.c_str());
+  else if (::access(std::string(running).c_str(), F_OK) == 0 && os::make_folder(marks).ok())
+    (void)os::write_small_file(path, "");
+}
+
 void withdraw_from_udev(const std::string& node) {
   if (::access(std::string(running).c_str(), F_OK) != 0) return;
   const std::string kernel = kernel_name(node);

@@ -17,6 +17,10 @@ Status tell_udev(const std::string& node, const std::vector<std::string>& paths)
 // The device has lost its names, or is gone.
 void withdraw_from_udev(const std::string& node);
 
+// Nothing in sysfs shows which program serves a ublk device. So 61-storpool-guests.rules needs this
+// mark before the device starts.
+void mark_ublk_for_udev(const std::string& node, bool is_ours);
+
 // The content of the file that the rule imports; Code::invalid as above.
 Result<std::string> udev_properties(const std::vector<std::string>& paths);
 

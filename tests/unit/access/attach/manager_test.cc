@@ -21,7 +21,8 @@ struct Kernel {
   std::vector<std::string> calls;
   bool in_use = false;
   bool broken = false;
-  bool stuck = false;  // a device cannot be abandoned
+  Code failure = Code::io;  // while it is broken
+  bool stuck = false;       // a device cannot be abandoned
 };
 
 class FakeDriver final : public Driver {
@@ -65,7 +66,7 @@ class FakeDriver final : public Driver {
     }
     host_.reactor.post([this, id = spec.id, kept = std::make_unique<Created>(std::move(created))] {
       if (kernel_.broken)
-        kept->call_once(Error(Code::io, "broken"));
+        kept->call_once(Error(kernel_.failure, "broken"));
       else
         kept->call_once("/dev/fake" + std::to_string(id));
     });
@@ -96,7 +97,7 @@ struct ManagerStage {
   void restart() {
     std::vector<std::unique_ptr<Driver>> drivers;
     drivers.push_back(std::make_unique<FakeDriver>(host.host(), Way::ublk, first));
-    drivers.push_back(std::make_unique<FakeDriver>(host.host(), Way::fuse, second));
+    drivers.push_back(std::make_unique<FakeDriver>(host.host(), second_way, second));
     if (!sockets.devices.empty())
       drivers.push_back(std::make_unique<FakeDriver>(host.host(), Way::vhost, sockets));
     manager = std::make_unique<AttachManager>(
@@ -131,6 +132,7 @@ struct ManagerStage {
   io::SimHost& host;
   std::string folder;
   Kernel first, second, sockets;
+  Way second_way = Way::fuse;
   std::unique_ptr<AttachManager> manager;
 };
 
@@ -327,4 +329,22 @@ TEST_CASE("a socket that is left without its device is fenced by a new generatio
     REQUIRE(stage.attach({.name = "vol", .id = 7, .generation = 2}).ok());
     CHECK(stage.first.calls == std::vector<std::string>{"force 7", "create 7"});
   }
+}
+
+TEST_CASE("a volume gets an nbd device when the kernel allows no more ublk devices") {
+  ManagerStage stage;
+  stage.second_way = Way::nbd;
+  stage.restart();
+  stage.first.broken = true;
+  for (const Code failure : {Code::io, Code::not_authorised}) {
+    stage.first.failure = failure;
+    CHECK_FALSE(stage.attach({"a", 1}).ok());
+  }
+  CHECK(stage.attach({"a", 1}).ok());
+  CHECK(stage.second.devices.contains(1));
+
+  stage.first.broken = false;
+  CHECK_FALSE(stage.detach("a").has_value());
+  CHECK(stage.attach({"a", 1}).ok());
+  CHECK(stage.first.devices.contains(1));
 }
