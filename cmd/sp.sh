@@ -48,6 +48,7 @@ Security:
   audit       Show who has changed what.
   cert        Show the TLS certificates, and export what clients need.
   encrypt     Encrypt the disks, and manage their keys.
+  confine     Let a libvirt domain use its sockets under AppArmor or SELinux.
 
 Backup and disaster recovery:
   vcctl       Create recovery points of virtual machines by policy.

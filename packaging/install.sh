@@ -5,13 +5,18 @@ cd "$(dirname "$0")/.."
 root=${DESTDIR:-}${PREFIX:-/usr}
 build=${BUILD:-build}
 
+# Only on a new host, as in sp.postinst.
+if [[ ($root == /usr || $root == /usr/local) && ! -e $root/sbin/sp-block && ! -e /var/lib/sp/block && ! -e /dev/storpool ]]; then
+  mkdir -p /etc/udev/storpool-activate
+fi
 install -d "$root/sbin" "$root/lib/systemd/system" "$root/share/bash-completion/completions"
 # The library comes first, so that each program that is installed can start.
 release=$(sed -nE 's/^project\(sp VERSION ([0-9.]+) .*/\1/p' CMakeLists.txt)
 install -D -m 644 -t "$root/lib/sp" "$build/lib/sp/libsp-$release.so"
 install -m 755 "$build"/bin/sp-* "$root/sbin/"
 install -m 644 packaging/systemd/*.{service,socket,timer} "$root/lib/systemd/system/"
-install -D -m 644 packaging/systemd/90-storpool.rules "$root/lib/udev/rules.d/90-storpool.rules"
+install -D -m 644 -t "$root/lib/udev/rules.d" packaging/systemd/*.rules
+install -D -m 644 -t "$root/share/sp/selinux" packaging/selinux/sp_vhost.te
 install -D -m 644 packaging/systemd/sshd-sp-repl.conf "$root/share/sp/sshd-sp-repl.conf"
 install -D -m 644 packaging/systemd/sp.sysusers "$root/lib/sysusers.d/sp.conf"
 install -D -m 644 packaging/systemd/sp.tmpfiles "$root/lib/tmpfiles.d/sp.conf"
@@ -36,6 +41,8 @@ install -m 755 cmd/sp.sh "$root/sbin/sp"
 install -m 644 completions/sp.bash "$root/share/bash-completion/completions/sp"
 install -m 755 cmd/sp-setup.sh "$root/sbin/sp-setup"
 install -m 644 completions/sp-setup.bash "$root/share/bash-completion/completions/sp-setup"
+install -m 755 cmd/sp-confine.sh "$root/sbin/sp-confine"
+install -m 644 completions/sp-confine.bash "$root/share/bash-completion/completions/sp-confine"
 install -m 755 cmd/sp-watch.sh "$root/sbin/sp-watch"
 install -m 644 completions/sp-watch.bash "$root/share/bash-completion/completions/sp-watch"
 if [ "${PREFIX:-/usr}" != /usr ]; then

@@ -7,7 +7,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 BUILD=$(cd "$here/../.." && cd "${BUILD:-build}" && pwd)
 own_runner=$here/../guest/run.sh
 export BUILD GUEST=${GUEST:-$own_runner}
-all=(kvm boot attach grow threads direct iscsi share nfs failover erasure nvmf old_kernel)
+all=(kvm hypervisor boot attach grow threads direct iscsi share nfs failover erasure nvmf old_kernel)
 
 # guest_attach.sh runs inside the virtual machine.
 run_attach() (

@@ -1,0 +1,47 @@
+# shellcheck shell=bash
+# A part of guest_hypervisor.sh: real udev and LVM meet a volume that holds a volume group.
+# shellcheck disable=SC2154 # what one_cluster.sh sets
+allowed=/etc/udev/storpool-activate
+is_active() { udevadm settle && dmsetup info inner-data &>/dev/null; }
+partition() { echo "$(readlink "$dir/dev/group")p1"; }
+detach_group() { udevadm settle && attach group --detach; }
+expect_activation() { # why
+  attach group
+  is_active || fail "the group is not active, although $1"
+  vgchange -qq -an inner
+  detach_group
+  rm -rf /run/lvm/{pvs,vgs}_online
+}
+
+cp "$root"/packaging/systemd/*.rules /lib/udev/rules.d/
+# Debian 12's udev does not look into ublk devices.
+echo 'ACTION!="remove", KERNEL=="ublkb*", IMPORT{builtin}="blkid"' >/lib/udev/rules.d/60-ublk.rules
+export SYSTEMD_IGNORE_CHROOT=1
+/lib/systemd/systemd-udevd --daemon --resolve-names=never
+rm -rf $allowed
+create group
+attach group
+echo ,,8e | sfdisk --quiet --lock "$(readlink "$dir/dev/group")"
+udevadm settle
+vgcreate -qq inner "$(partition)"
+lvcreate -qq -an -Zn -l1 -n data inner
+uuid=$(blkid -p -s UUID -o value "$(partition)")
+detach_group
+
+step "an upgraded host activates its groups as before"
+expect_activation "the host has no $allowed"
+mkdir $allowed
+step "a new host activates a group that it lists"
+touch "$allowed/$uuid"
+expect_activation "its UUID is listed"
+rm "$allowed/$uuid"
+for way in nbd fuse ublk; do
+  step "a new host activates no other group, with $way"
+  configure block_way "$way"
+  attach group
+  udevadm trigger --action=change "$(partition)" # LVM ignores the first event of a loop device
+  ! is_active || fail "the host has activated the group of a guest"
+  [[ $(udevadm info "$(partition)") == *ID_FS_TYPE=LVM2_member* ]] || fail "udev does not show the type"
+  detach_group
+done
+udevadm control --exit
