@@ -44,3 +44,19 @@ carried() { cat "etc/systemd/system/$1.service.d"/20-*.conf 2>/dev/null | sed -n
   assert_line --partial 'WARNING: sp-iscsi@1 reads /etc/other.toml'
   assert_equal "$(carried sp-grant)" ''
 }
+
+@test "only a new host stops activating the volume groups on volumes" {
+  [ ! -e /dev/storpool ] || skip "this machine has had volumes"
+  install_first() {
+    PATH=$PWD/bin:$PATH "$BATS_TEST_DIRNAME/../system/own_mounts.sh" \
+      sh -c 'mount --bind etc /etc && mount --bind lib /var/lib && sh "$0" configure ""' "$SP_SOURCE/packaging/sp.postinst"
+  }
+  mkdir -p etc/lvm lib/sp/block
+  run upgrade
+  assert_output --partial "LVM and MD"
+  install_first
+  [ ! -e etc/udev/storpool-activate ]
+  rmdir lib/sp/block
+  install_first
+  [ -d etc/udev/storpool-activate ]
+}
