@@ -7,10 +7,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/volumecare/restore.h"
 #include "backup/volumecare/sections.h"
 #include "backup/volumecare/times.h"
 #include "tools/dr/verbs.h"
-#include "tools/vcctl/restore.h"
 
 namespace sp::dr {
 
@@ -48,7 +48,7 @@ std::set<std::string_view> made_already(const care::Estate& estate, const Ledger
   return made;
 }
 
-Status make_volumes(Site& site, vcctl::Restorer& restorer, const Member& member,
+Status make_volumes(Site& site, keeper::Restorer& restorer, const Member& member,
                     const std::set<std::string_view>& made) {
   const Ledger& ledger = site.ledger();
   for (const care::Row& snapshot : member.point->snapshots) {
@@ -58,7 +58,7 @@ Status make_volumes(Site& site, vcctl::Restorer& restorer, const Member& member,
     tags[care::tag::term] = std::to_string(ledger.term.number);
     if (tags.contains(care::tag::cloud))
       tags.try_emplace(care::tag::home_cloud, snapshot.tag(care::tag::cloud));
-    SP_CHECK(restorer.create(snapshot, name_here(ledger, snapshot), tags));
+    SP_CHECK(restorer.create(snapshot, name_here(ledger, snapshot), tags).take());
   }
   return {};
 }
@@ -72,7 +72,7 @@ Status make_all(Site& site, const Values& v) {
                              "without the other machines",
                              members.size(), site.ledger().work.points));
   const std::set<std::string_view> made = made_already(view.estate, site.ledger());
-  vcctl::Restorer restorer(site.cluster(), view.estate, vcctl::Restorer::Purpose::plan);
+  keeper::Restorer restorer(site.cluster().session(), view.estate, keeper::Restorer::Purpose::plan);
   for (const Member& member : members) {
     if (member.point->whole())
       SP_CHECK(make_volumes(site, restorer, member, made));

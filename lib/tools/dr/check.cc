@@ -3,11 +3,11 @@
 
 #include <algorithm>
 
+#include "backup/volumecare/restore.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/units.h"
 #include "tools/dr/readiness.h"
 #include "tools/dr/verbs.h"
-#include "tools/vcctl/restore.h"
 
 namespace sp::dr {
 
@@ -92,9 +92,9 @@ void remark_objections(Site& site, const Members& members, Checks& checks) {
 void remark_owners(Site& site, const care::Estate& estate, const Members& members, Checks& checks) {
   std::set<map::Owner> owners;
   for (const Member& member : members) owners.insert(care::identity_of(*member.point).owner);
-  vcctl::Restorer restorer(site.cluster(), estate, vcctl::Restorer::Purpose::plan);
+  keeper::Restorer restorer(site.cluster().session(), estate, keeper::Restorer::Purpose::plan);
   for (const map::Owner& owner : owners)
-    if (const Status known = restorer.check_owner(owner); !known.ok())
+    if (const Status known = restorer.check_owner(owner).take(); !known.ok())
       checks.remark("tenants", known.error().message());
 }
 

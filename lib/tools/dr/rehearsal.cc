@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "backup/stream/catalogue.h"
+#include "backup/volumecare/restore.h"
 #include "tools/dr/verbs.h"
-#include "tools/vcctl/restore.h"
 
 namespace sp::dr {
 
@@ -56,7 +56,7 @@ Status end_test(Site& site) {
 }
 
 Status begin_test(Site& site, const care::Estate& estate, const Members& members) {
-  vcctl::Restorer restorer(site.cluster(), estate, vcctl::Restorer::Purpose::rehearsal);
+  keeper::Restorer restorer(site.cluster().session(), estate, keeper::Restorer::Purpose::rehearsal);
   for (const Member& member : members) {
     care::Tags tags = {{care::tag::policy, care::no_policy},
                        {test_plan_tag, site.name()},
@@ -69,7 +69,7 @@ Status begin_test(Site& site, const care::Estate& estate, const Members& members
           care::entity_tag(label_for_hook(estate.config, member.entity, snapshot));
       tags[test_owner_tag] = map::owner_to_tag(care::owner_of(snapshot));
       tags[test_source_tag] = snapshot.global_id;
-      SP_CHECK(restorer.create(snapshot, replicate::name_beside(name, test_ending), tags));
+      SP_CHECK(restorer.create(snapshot, replicate::name_beside(name, test_ending), tags).take());
     }
   }
   SP_TRY(const std::vector<Machine> machines, test_machines(site));

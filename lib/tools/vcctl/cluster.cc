@@ -1,6 +1,6 @@
 #include "tools/vcctl/cluster.h"
 
-#include "backup/volumecare/times.h"
+#include <fmt/format.h>
 
 namespace sp::vcctl {
 
@@ -13,25 +13,18 @@ Result<api::Value> Cluster::get(std::string path, std::vector<std::string> membe
   return send({.path = std::move(path), .members = std::move(members)}).take();
 }
 
-Status Cluster::change(const cli::AnyCall& request) {
-  SP_CHECK(keep_lock());
-  return cli::checked(send(request).take());
-}
+Status Cluster::change(const cli::AnyCall& request) { return session().send(request).take(); }
 
 Status Cluster::keep_lock() { return lock_ == nullptr ? Status() : lock_->renew().take(); }
 
-// Two within a second may choose one name.
+keeper::Session Cluster::session() {
+  return {*this, [this]() -> Task<Status> { return keep_lock(); },
+          [](const std::string& text) { fmt::print(stderr, "{}\n", text); }};
+}
+
 Result<care::Take> Cluster::take_now(const keeper::View& view, const care::Entity& entity,
                                      const care::Tags& more, int64_t delete_after_s) {
-  constexpr size_t tries_max = 20;
-  const int64_t now_s = view.now.host_s;
-  for (size_t n = 1;; ++n) {
-    const std::string label = care::second_label(now_s) + (n == 1 ? "" : "-" + std::to_string(n));
-    care::Take take = care::take_of(view.estate, entity, label, now_s);
-    const Status taken = change(keeper::take_point(take, more, delete_after_s));
-    if (taken.ok()) return take;
-    if (taken.error().code() != Code::exists || n == tries_max) return taken.error();
-  }
+  return session().take_now(&view, &entity, more, delete_after_s).take();
 }
 
 Result<keeper::View> Cluster::look(std::optional<care::Config> config) {

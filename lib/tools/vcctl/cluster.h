@@ -10,6 +10,7 @@
 #include "backup/volumecare/lock.h"
 #include "backup/volumecare/look.h"
 #include "backup/volumecare/requests.h"
+#include "backup/volumecare/session.h"
 #include "tools/cli/remote.h"
 
 namespace sp::vcctl {
@@ -36,6 +37,7 @@ class Cluster : public api::AsyncClient, public keeper::Process {
   Status locked(const std::function<Status()>& work,
                 const std::string& bucket = keeper::lock_bucket);
   Status keep_lock();
+  keeper::Session session();  // its warnings go to standard error
   // A point outside of the slots, with `more` tags.
   Result<care::Take> take_now(const keeper::View& view, const care::Entity& entity,
                               const care::Tags& more = {}, int64_t delete_after_s = 0);

@@ -1,12 +1,14 @@
-#include "tools/vcctl/restore.h"
+#include "backup/volumecare/restore.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
+#include "backup/volumecare/requests.h"
+#include "backup/volumecare/sections.h"
 #include "platform/base/reason.h"
 
-namespace sp::vcctl {
+namespace sp::keeper {
 
 namespace {
 
@@ -27,16 +29,16 @@ api::LimitsWish limits_in_tag(const care::Row& snapshot) {
 
 }  // namespace
 
-Status Restorer::check_owner(const map::Owner& owner) {
-  if (owner.is_none()) return {};
+Task<Status> Restorer::check_owner(map::Owner owner) {
+  if (owner.is_none()) co_return {};
   if (!tenants_) {
-    SP_TRY(const api::Value list, cluster_.get("SpTenantsList"));
+    SP_AWAIT(const api::Value list, session_.client.send({.path = "SpTenantsList"}));
     tenants_.emplace();
     for (const api::Value& row : list.elements())
       (*tenants_)[row["name"].text_or_empty()] = {
           row["name"].text_or_empty(), static_cast<uint32_t>(row["generation"].integer_or_zero())};
   }
-  return map::check_same_owner(owner, (*tenants_)[owner.name]);
+  co_return map::check_same_owner(owner, (*tenants_)[owner.name]);
 }
 
 // A site that only keeps the backups of others may have an unrelated tenant of the same name.
@@ -48,55 +50,57 @@ bool Restorer::shares_tenants_with_sender(const care::Row& snapshot) const {
          });
 }
 
-Result<std::string> Restorer::clone(const care::Row& snapshot, const std::string& name,
-                                    const care::Tags& tags, const std::string& tenant) {
-  SP_CHECK(cluster_.keep_lock());
+Task<Result<std::string>> Restorer::clone(care::Row snapshot, std::string name, care::Tags tags,
+                                          std::string tenant) {
+  SP_AWAIT_CHECK(session_.keep_lock());
   api::VolumeCreate create{.name = name,
                            .parent = "~" + snapshot.global_id,
                            .limits = limits_in_tag(snapshot),
                            .tags = {tags.begin(), tags.end()}};
   if (!tenant.empty()) create.tenant = tenant;
-  auto made = cluster_.call(create).take();
+  SP_AWAIT_VALUE(auto made, session_.client.call(create));
   if (!made.ok() && made.error().reason() == Reason::level_too_low && !create.limits.empty()) {
-    fmt::print(stderr, "{} is restored without its limits: they need a higher feature level\n",
-               snapshot.name);
+    session_.warn(fmt::format("{} is restored without its limits: they need a higher feature level",
+                              snapshot.name));
     create.limits = {};
-    made = cluster_.call(create).take();
+    SP_AWAIT_VALUE(made, session_.client.call(create));
   }
-  if (!made.ok()) return made.error();
-  return made->global_id;
+  if (!made.ok()) co_return made.error();
+  co_return made->global_id;
 }
 
-Result<std::string> Restorer::create(const care::Row& snapshot, const std::string& name,
-                                     care::Tags tags, const care::Entity* machine) {
+Task<Result<std::string>> Restorer::create(care::Row snapshot, std::string name, care::Tags tags,
+                                           const care::Entity* machine) {
   // A clone gets the tenant of its snapshot.
   if (purpose_ == Purpose::rehearsal || !snapshot.tenant.is_none())
-    return clone(snapshot, name, tags, "");
+    SP_AWAIT_RETURN(clone(snapshot, name, tags, ""));
   const map::Owner owner = care::owner_to_restore(estate_, snapshot);
   if (machine != nullptr && machine->identity.owner != owner)
-    fmt::print(stderr, "the volume of {} does not get the tenant of {}; see 'sp-tenant assign'\n",
-               snapshot.name, machine->name);
-  if (owner.is_none()) return clone(snapshot, name, tags, "");
+    session_.warn(
+        fmt::format("the volume of {} does not get the tenant of {}; see 'sp-tenant assign'",
+                    snapshot.name, machine->name));
+  if (owner.is_none()) SP_AWAIT_RETURN(clone(snapshot, name, tags, ""));
   const bool is_of_tenant = machine != nullptr && machine->volumes[0].tenant == owner;
-  Status given = is_of_tenant || shares_tenants_with_sender(snapshot)
-                     ? check_owner(owner)
-                     : Error(Code::refused, "that is a tenant of another site");
+  Status given = Error(Code::refused, "that is a tenant of another site");
+  if (is_of_tenant || shares_tenants_with_sender(snapshot)) {
+    SP_AWAIT_VALUE(given, check_owner(owner));
+  }
   if (given.ok()) {
-    auto id = clone(snapshot, name, tags, owner.name);
-    if (id.ok()) return id;
+    SP_AWAIT_VALUE(auto id, clone(snapshot, name, tags, owner.name));
+    if (id.ok()) co_return id;
     given = id.error();
   }
   const Code code = given.error().code();
   if (code != Code::refused && code != Code::not_authorised && code != Code::not_found &&
       (code != Code::no_space || purpose_ != Purpose::plan))
-    return given.error();
+    co_return given.error();
   tags[map::owner_tag] = map::owner_to_tag(owner);
-  SP_TRY(std::string id, clone(snapshot, name, tags, ""));
-  fmt::print(stderr,
-             "volume {0} is restored without its tenant '{1}' ({2}); 'sp-tenant assign {1} {0}' "
-             "gives it to that tenant\n",
-             name.empty() ? "~" + id : name, owner.name, given.error().message());
-  return id;
+  SP_AWAIT(std::string id, clone(snapshot, name, tags, ""));
+  session_.warn(fmt::format(
+      "volume {0} is restored without its tenant '{1}' ({2}); 'sp-tenant assign {1} {0}' "
+      "gives it to that tenant",
+      name.empty() ? "~" + id : name, owner.name, given.error().message()));
+  co_return id;
 }
 
-}  // namespace sp::vcctl
+}  // namespace sp::keeper
