@@ -18,7 +18,8 @@ constexpr std::string_view more_of_tenants =
     "SpTenantsList SpVolumesDeleted SpVolumeUndelete VolumeCreate VolumeUpdate VolumeDelete "
     "SpTargetGroups SpTargetHosts SpTargetExports SpTargetExport SpTargetUnexport VolumeSnapshot "
     "VolumesGroupSnapshot VolumeFreeze SnapshotUpdate SnapshotDelete SnapshotDeleteById "
-    "VolumeRevert SpVolumesPage SpVolumeOverview VolumeTemplatesList VolumeTemplateDescribe "
+    "VolumeRevert SpVolumesPage SpVolumeOverview VolumeTemplatesList "
+    "VolumeTemplateDescribe SpVolumesStored "
     "VolumeAcquire SpSeries VolumesAndSnapshotsList VolumesSpace SnapshotsSpace VolumesGetStatus "
     "VolumesGetStatusQuick VolumeListSnapshots";
 constexpr std::string_view more_of_drivers =
@@ -28,7 +29,7 @@ constexpr std::string_view more_of_drivers =
     "iSCSIConfig";
 constexpr std::string_view some_of_admins =
     "SpStateSave SpPurge SpSnapshotRedate DiskIgnore VolumeAbandonDisk LocationAdd RemoteBridgeAdd "
-    "SpAudit SpAuditVerify SpSecretsSeal SpSecretKeys SpSecretKeyRecover "
+    "SpAudit SpAuditVerify SpSecretsSeal SpSecretKeys SpSecretKeyRecover SpPointRevert "
     "SpNodeAdd SpNodeRemove SpFeatureLevelRaise SpTokensList SpTokenCreate SpTokenUpdate "
     "SpTokenRotate SpTokenRevoke SpTenantCreate SpTenantUpdate SpTenantDelete SpVolumeSetTenant";
 
