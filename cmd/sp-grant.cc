@@ -1,6 +1,7 @@
 // sp-grant: gives the services that do not run as root their files and drives.
-//   sp-grant list | serve | prepare beacon|mgmt [--user NAME]
+//   sp-grant list | serve | prepare beacon|mgmt|stat [--user NAME]
 // Exit codes: sp(7).
+#include "cluster/map/client_host.h"
 #include "tools/cli/exit_code.h"
 #include "tools/grant/service_linux.h"
 #include "tools/grant/state_linux.h"
@@ -13,6 +14,8 @@ Status prepare(const cli::ClusterOptions& cluster, const std::string& service,
                const std::string& user) {
   SP_TRY(const cli::Config config, cluster.load());
   SP_TRY(const cli::NodeConfig node, cluster.own(config));
+  if (service == "stat")
+    return map::is_host(node.id) ? grant::prepare_host_key(node.state_dir) : Status();
   return grant::prepare_state(node.state_dir, service, user.empty() ? "sp-" + service : user);
 }
 
@@ -36,11 +39,11 @@ int main(int argc, char** argv) {
     return exit_code_of(grant::serve(cluster));
   });
   options.verb("prepare", "Give a service its part of the state directory. systemd runs this verb.")
-      .argument("SERVICE", service, "One of beacon and mgmt.")
+      .argument("SERVICE", service, "One of beacon, mgmt and stat.")
       .text("--user", "NAME", user, "User of the service (default: sp-beacon or sp-mgmt).")
       .check([&]() -> Status {
-        if (service == "beacon" || service == "mgmt") return {};
-        return Error(Code::invalid, "SERVICE: give beacon or mgmt");
+        if (service == "beacon" || service == "mgmt" || service == "stat") return {};
+        return Error(Code::invalid, "SERVICE: give beacon, mgmt or stat");
       })
       .run([&] { return exit_code_of(prepare(cluster, service, user)); });
   return options.execute(argc, argv);

@@ -5,9 +5,11 @@
 #include <malloc.h>
 
 #include "audit/file_store_linux.h"
+#include "mgmt/calls/live_series.h"
 #include "mgmt/http/member_links.h"
 #include "mgmt/http/other_addresses.h"
 #include "mgmt/http/server.h"
+#include "mgmt/requests/core.h"
 #include "mgmt/requests/gate.h"
 #include "mgmt/service/mgmt_service.h"
 #include "platform/base/buffer_source.h"
@@ -18,6 +20,7 @@
 #include "tools/cli/exit_code.h"
 #include "tools/cli/identity.h"
 #include "tools/https/certificate_keeper_linux.h"
+#include "tools/stats/live_load_linux.h"
 
 using namespace sp;
 
@@ -166,6 +169,8 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   running->service = std::make_unique<mgmt::MgmtService>(
       daemon.host(), options, "", config.keep_deleted, series_places(config), access,
       [config, node = node.id] { return cli::claim_client_instance(config, node); });
+  running->service->api().core().shared<mgmt::LiveSeries>().curve =
+      std::bind_front(&stats::LiveLoad::curve, std::make_shared<stats::LiveLoad>(config, node.id));
   running->memory = std::make_unique<MemoryKeeper>(daemon.host(), running->service->member());
   auto handle = [service = running->service.get()](api::Request request,
                                                    Callback<void(api::Response)> done) {

@@ -1,5 +1,5 @@
 // sp-stat: the metrics of this node, and on the active management node those of the cluster.
-//   sp-stat [--listen ADDRESS:PORT] [--refresh DURATION] | print [--parts LIST] | targets
+//   sp-stat [--listen ADDRESS:PORT] [--refresh DURATION] | print [--parts LIST] | targets | hosts
 // Exit codes: 0 ended by a signal, or printed; others: sp(7).
 #include "tools/cli/exit_code.h"
 #include "tools/stats/verbs.h"
@@ -54,5 +54,8 @@ int main(int argc, char** argv) {
         const auto config = remote.config();
         return outcome(config.ok() ? stats::print_targets(*config) : config.error());
       });
+  options.verb("hosts", "Like targets, for the hosts that are no nodes.").run([&] {
+    return outcome(stats::print_host_targets(remote));
+  });
   return options.execute(argc, argv);
 }

@@ -117,6 +117,13 @@ HttpAnswer ClientConnection::ask(const io::Address& address, const HttpQuestion&
   client.set_url_encode(false);
   ChannelStream stream(socket_.number(), channel_, question.silence_max);
   httplib::Response response;
+  // Hosts that are no nodes answer these too, and must not fill the memory of a node.
+  if (question.target.starts_with("/metrics") || question.target == tls_path) {
+    request.content_receiver = [&response](const char* data, size_t size, uint64_t, uint64_t) {
+      constexpr size_t body_bytes_max = 32u << 20;
+      return response.body.append(data, size).size() <= body_bytes_max;
+    };
+  }
   httplib::Error error = httplib::Error::Success;
   const auto begun = std::chrono::steady_clock::now();
   asked_at_.reset();

@@ -230,7 +230,10 @@ std::optional<NodeId> vouching_node(const X509& certificate, Purpose purpose,
   std::istringstream in(std::string(data, data + ASN1_STRING_length(comment.get())));
   std::string format, key_text, signature_text;
   uint32_t number = 0;
-  if (!(in >> format >> number) || format != voucher_format || number > limits::nodes_max)
+  // Only a scraper has a list with the keys of hosts.
+  const uint32_t number_max =
+      purpose == Purpose::metrics ? map::host_number_last : limits::nodes_max;
+  if (!(in >> format >> number) || format != voucher_format || number > number_max)
     return std::nullopt;
   const auto node = static_cast<NodeId>(number);
   const auto row = trust.nodes.find(node);

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "api/client.h"
+#include "mgmt/calls/live_series.h"
 #include "mgmt/calls/page.h"
 #include "mgmt/calls/series_fetch.h"
 #include "platform/base/units.h"
@@ -81,22 +82,26 @@ struct CurveWish {
   size_t count = 0;
   io::Address address;
   std::string_view top{};  // a function that picks four lines; empty: all are wanted
+  std::string subject{};   // the global id of a volume, or the number of a disk
 };
 
-Result<std::string> selector_of(Context& context, std::string_view curve, const std::string& of) {
+Status select_subject(Context& context, CurveWish& wish, const std::string& of) {
   const map::Map& map = context.map();
-  const std::string cluster = "cluster=" + Json().text(map.cluster.name).take();
+  const std::string_view curve = wish.curve->name;
+  wish.selector = "cluster=" + Json().text(map.cluster.name).take();
   if (curve.starts_with("volume.")) {
     SP_TRY(const map::Volume* const volume, context.volume(of));
-    return fmt::format(R"({},id="{}")", cluster, global_id(map, volume->id));
-  }
-  if (curve.starts_with("disk.")) {
+    wish.subject = global_id(map, volume->id);
+    wish.selector += fmt::format(R"(,id="{}")", wish.subject);
+  } else if (curve.starts_with("disk.")) {
     const auto disk = parse_number(of, UINT16_MAX);
     if (!disk.ok()) return Error(Code::invalid, "of must be the number of a disk");
-    return fmt::format(R"({},disk="{}")", cluster, *disk);
+    wish.subject = std::to_string(*disk);
+    wish.selector += fmt::format(R"(,disk="{}")", wish.subject);
+  } else if (!of.empty()) {
+    return Error(Code::invalid, fmt::format("{} takes no member 'of'", curve));
   }
-  if (!of.empty()) return Error(Code::invalid, fmt::format("{} takes no member 'of'", curve));
-  return cluster;
+  return {};
 }
 
 Result<CurveWish> read_curve_wish(Context& context, const SpSeries& request, Fields& faults) {
@@ -109,7 +114,7 @@ Result<CurveWish> read_curve_wish(Context& context, const SpSeries& request, Fie
     faults.fault(fmt::format("what must be one of {}", fmt::join(known, ", ")));
   }
   SP_CHECK(faults.finish());
-  SP_TRY(wish.selector, selector_of(context, request.what, request.of));
+  SP_CHECK(select_subject(context, wish, request.of));
   wish.step_s = (span_s + request.points - 1) / request.points;
   const bool fine = wish.step_s < 60 && to_s - span_s >= now_s - seconds_kept_s;
   if (!fine) wish.step_s = (wish.step_s + 59) / 60 * 60;
@@ -138,6 +143,17 @@ std::string curve_target(const CurveWish& wish) {
                      path_part(query));
 }
 
+void put_curve_values(Json& json, Context& context, std::string name,
+                      const std::vector<double>& values) {
+  if (name.starts_with('~'))
+    if (const auto volume = context.volume(name); volume.ok())
+      name = shown_name(context.map(), **volume);
+  json.begin_object().put("name", name).key("values").begin_array();
+  for (const double value : values)
+    std::isfinite(value) ? json.raw(fmt::format("{:.6g}", value)) : json.null();
+  json.end_array().end_object();
+}
+
 void put_curve_line(Json& json, Context& context, const CurveWish& wish, const Value& line) {
   std::vector<double> values(wish.count, NAN);
   for (const Value& pair : line["values"].elements()) {
@@ -148,15 +164,23 @@ void put_curve_line(Json& json, Context& context, const CurveWish& wish, const V
     if (const auto at = static_cast<size_t>((time_s - wish.from_s) / wish.step_s); at < wish.count)
       std::from_chars(text.data(), text.data() + text.size(), values[at]);
   }
-  std::string name = line["metric"]["line"].text_or_empty();
-  if (name.empty()) {
-    name = "~" + line["metric"]["id"].text_or_empty();
-    if (const auto volume = context.volume(name); volume.ok())
-      name = shown_name(context.map(), **volume);
-  }
-  json.begin_object().put("name", name).key("values").begin_array();
-  for (const double value : values)
-    std::isfinite(value) ? json.raw(fmt::format("{:.6g}", value)) : json.null();
+  const std::string name = line["metric"]["line"].text_or_empty();
+  put_curve_values(json, context, name.empty() ? "~" + line["metric"]["id"].text_or_empty() : name,
+                   values);
+}
+
+void put_live_curve(Json& json, Context& context, const CurveWish& wish) {
+  const LiveSeries& live = context.core().shared<LiveSeries>();
+  if (!live.curve) return;
+  const meter::LiveCurve curve = live.curve(std::string(wish.curve->name), wish.subject);
+  json.key("live")
+      .begin_object()
+      .put("unit", wish.curve->unit)
+      .put_number("count", meter::LiveCurve::steps);
+  json.key("from").number(curve.from_s).key("step").number(meter::LiveCurve::step_s);
+  if (!context.caller().is_confined()) json.key("silent").raw(encode(curve.silent));
+  json.key("lines").begin_array();
+  for (const auto& [name, values] : curve.lines) put_curve_values(json, context, name, values);
   json.end_array().end_object();
 }
 
@@ -181,7 +205,9 @@ std::string curve_json(Context& context, const CurveWish& wish, const Result<Val
   json.key("lines").begin_array();
   for (size_t i = 0; lines.ok() && i < std::min(lines->elements().size(), curve_lines_max); ++i)
     put_curve_line(json, context, wish, lines->elements()[i]);
-  return json.end_array().end_object().take();
+  json.end_array();
+  if (!lines.ok() && lines.error().code() == Code::unreachable) put_live_curve(json, context, wish);
+  return json.end_object().take();
 }
 
 CurveWish last_steps_of(CurveWish wish, size_t count) {

@@ -47,6 +47,18 @@ void put_node_figures(Json& json, const map::Map& map, const Reports& reports, i
   json.end_array();
 }
 
+// A guest is monitored by its own member.
+void put_host_figures(Json& json, const map::Map& map) {
+  json.key("hosts").begin_array();
+  for (const auto& [id, host] : map.client_hosts) {
+    const auto service = map.services.find(map::service_of_host(id));
+    if (host.home != 0 || service == map.services.end()) continue;
+    json.begin_object().put_number("id", id).put("name", host.name).put("address", host.address);
+    json.put("key", map.node_keys.at(id).key).put_boolean("up", service->second.up).end_object();
+  }
+  json.end_array();
+}
+
 void put_service_figures(Json& json, const map::Map& map) {
   json.key("services").begin_array();
   for (const auto& [id, service] : map.services) {
@@ -90,6 +102,7 @@ void put_figures(Json& json, Context& context, const Reports& reports, const Fin
       lost.emplace(range.layer, range.offset);
   json.put_number("lostRanges", lost.size()).put_number("trash", map.trash.size());
   json.put_number("layers", map.layers.size()).put_number("layersMax", limits::layers_max);
+  put_host_figures(json, map);
   json.end_object();
 }
 

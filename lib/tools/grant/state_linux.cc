@@ -121,6 +121,14 @@ Result<gid_t> group_named(const std::string& name) {
   return no_account(name);
 }
 
+Status prepare_keys(const Held& state, uid_t writer) {
+  SP_TRY(const gid_t readers, group_named(io::services_group));
+  SP_TRY(Held keys, have_directory(state, "keys", 0700));
+  SP_CHECK(set_rights(keys, {writer, readers}, 02751));
+  SP_CHECK(give_entries(keys, "", {writer, readers}, 0640));
+  return give_entries(keys, "trust", {writer, readers}, 0644);
+}
+
 Status prepare_beacon(Held& state, Owner beacon) {
   // These names must be taken before the beacon can create any.
   SP_CHECK(have_directory(state, "block", 0755));
@@ -128,11 +136,7 @@ Status prepare_beacon(Held& state, Owner beacon) {
   SP_CHECK(set_rights(state, {0, beacon.group}, 01771 | (state.status.st_mode & S_IROTH)));
   for (const char* prefix : {"beacon.", "state.db"})
     SP_CHECK(give_entries(state, prefix, beacon, 0600));
-  SP_TRY(const gid_t readers, group_named(io::services_group));
-  SP_TRY(Held keys, have_directory(state, "keys", 0700));
-  SP_CHECK(set_rights(keys, {beacon.user, readers}, 02751));
-  SP_CHECK(give_entries(keys, "", {beacon.user, readers}, 0640));
-  return give_entries(keys, "trust", {beacon.user, readers}, 0644);
+  return prepare_keys(state, beacon.user);
 }
 
 }  // namespace
@@ -157,6 +161,13 @@ Status prepare_state(const std::string& state_dir, const std::string& service,
   SP_CHECK(give_entries(audit, service, {user->id, auditors}, 0640));
   if (service != "beacon") return {};
   return prepare_beacon(state, {user->id, user->group});
+}
+
+Status prepare_host_key(const std::string& state_dir) {
+  if (::geteuid() != 0) return Error(Code::not_authorised, "run it as root");
+  SP_TRY(const Held state, hold_by_walk(AT_FDCWD, state_dir + '/', state_dir));
+  SP_CHECK(open_way_to(std::filesystem::path(state_dir) / "keys"));
+  return prepare_keys(state, 0);
 }
 
 }  // namespace sp::grant

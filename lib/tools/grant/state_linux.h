@@ -13,5 +13,7 @@ namespace sp::grant {
 // `service` is "beacon" or "mgmt", and runs as `user`. A second call changes nothing.
 Status prepare_state(const std::string& state_dir, const std::string& service,
                      const std::string& user);
+// On a host that is no node, lets sp-stat read the key. A node's beacon has done that.
+Status prepare_host_key(const std::string& state_dir);
 
 }  // namespace sp::grant

@@ -41,7 +41,7 @@ class NodeCollector final : public Collector {
         config_(config),
         trusted_(owner_of(config.key_file)),
         labels_(Labels().with("cluster", config.cluster_name)) {
-    expected_[{ServiceKind::beacon, node.id, 1}];
+    expected_[{map::is_host(node.id) ? ServiceKind::client : ServiceKind::beacon, node.id, 1}];
     if (node.mgmt) expected_[mgmt()];
     for (const auto& [instance, server] : node.servers)
       expected_[{ServiceKind::server, node.id, instance}];

@@ -79,21 +79,6 @@ class LibraryEndpoint final : public Endpoint {
   api::HttpFront server_;
 };
 
-Result<std::vector<Sample>> scrape_one(const io::Address& address, std::chrono::seconds patience,
-                                       const std::shared_ptr<api::Transport>& transport) {
-  const api::HttpQuestion question{
-      .target = "/metrics?parts=local", .connect_within = patience, .silence_max = patience};
-  const api::HttpAnswer answer = api::HttpCall(transport, address, question).run();
-  if (!answer.why.empty()) return Error(Code::not_authorised, answer.why);
-  if (!answer.ok()) return Error(Code::unreachable, "no answer at " + address.text());
-  if (answer.status == 403 || (answer.status == 401 && answer.node != 0))
-    return Error(Code::not_authorised,
-                 "its metrics need the key of a node: run this on a node, as root");
-  auto samples = parse_exposition(answer.body);
-  if (samples.ok()) return samples;
-  return Error(Code::unreachable, "what answers at " + address.text() + " is no sp-stat");
-}
-
 io::Address answering_address(const std::vector<io::Address>& addresses) {
   if (addresses.size() == 1) return addresses.front();
   std::vector<size_t> order(addresses.size());
@@ -124,17 +109,15 @@ Result<std::unique_ptr<Endpoint>> Endpoint::start(const io::Address& address, Sc
   return std::unique_ptr<Endpoint>(std::move(endpoint));
 }
 
-std::vector<Result<std::vector<Sample>>> scrape_all(
-    const std::vector<io::Address>& addresses, std::chrono::seconds patience,
-    const std::shared_ptr<api::Transport>& transport) {
-  std::vector<std::future<Result<std::vector<Sample>>>> asked;
-  asked.reserve(addresses.size());
-  for (const io::Address& address : addresses)
-    asked.push_back(std::async(std::launch::async, scrape_one, address, patience, transport));
-  std::vector<Result<std::vector<Sample>>> answers;
-  answers.reserve(asked.size());
-  for (auto& one : asked) answers.push_back(one.get());
-  return answers;
+Result<std::vector<Sample>> samples_in(const api::HttpAnswer& answer, const io::Address& address) {
+  if (!answer.why.empty()) return Error(Code::not_authorised, answer.why);
+  if (!answer.ok()) return Error(Code::unreachable, "no answer at " + address.text());
+  if (answer.status == 403 || (answer.status == 401 && answer.node != 0))
+    return Error(Code::not_authorised,
+                 "its metrics need the key of a node: run this on a node, as root");
+  auto samples = parse_exposition(answer.body);
+  if (samples.ok()) return samples;
+  return Error(Code::unreachable, "what answers at " + address.text() + " is no sp-stat");
 }
 
 }  // namespace sp::stats

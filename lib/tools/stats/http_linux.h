@@ -29,9 +29,7 @@ class Endpoint {
 // The address of each node's sp-stat. Of several, one that answers now, or else the first.
 std::vector<io::Address> stat_addresses(const cli::Config& config);
 
-// The part local of each, asked at once.
-std::vector<Result<std::vector<Sample>>> scrape_all(
-    const std::vector<io::Address>& addresses, std::chrono::seconds patience,
-    const std::shared_ptr<api::Transport>& transport = {});
+// What the sp-stat at this address has answered.
+Result<std::vector<Sample>> samples_in(const api::HttpAnswer& answer, const io::Address& address);
 
 }  // namespace sp::stats

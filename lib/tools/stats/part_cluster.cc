@@ -30,6 +30,12 @@ FaultSets add_nodes(Samples& out, const Labels& labels, const api::Value& nodes)
 
 void add_members(Samples& out, const Labels& labels, const api::Value& figures) {
   FaultSets fault_sets = add_nodes(out, labels, figures["nodes"]);
+  for (const api::Value& host : figures["hosts"].elements()) {
+    Labels own = labels.with("node", host["id"].text_or_empty());
+    for (const char* name : {"name", "address", "key"})
+      own = own.with(name, host[name].text_or_empty());
+    out.add(Metric::cluster_host_up, own, host["up"].boolean_or_false());
+  }
   const auto place_of = [&](const api::Value& row) {
     const std::string node = row["node"].text_or_empty();
     return labels.with("node", node).with("fault_set", fault_sets[node]);

@@ -18,6 +18,7 @@ Result<std::shared_ptr<void>> start_service(cli::Daemon& daemon, cli::Remote& re
                                             std::chrono::milliseconds refresh);
 Status print(cli::Remote& remote, Parts parts);
 Status print_targets(const cli::Config& config);
+Status print_host_targets(cli::Remote& remote);
 
 // verbs_top_linux.cc
 struct TopOptions {

@@ -3,7 +3,7 @@
 
 #include <thread>
 
-#include "tools/stats/http_linux.h"
+#include "tools/stats/sources_linux.h"
 #include "tools/stats/verbs.h"
 
 namespace sp::stats {
@@ -17,19 +17,17 @@ struct Round {
   std::vector<Result<std::vector<Sample>>> nodes;
 };
 
-Round ask_nodes(const cli::Config& config, const std::shared_ptr<api::Transport>& transport) {
-  const std::vector<io::Address> addresses = stat_addresses(config);
-  Round round{std::chrono::steady_clock::now(), scrape_all(addresses, node_patience, transport)};
-  auto answer = round.nodes.begin();
-  for (const auto& [id, node] : config.nodes) {
-    Result<std::vector<Sample>>& samples = *answer++;
-    if (samples.ok() &&
-        (samples->empty() || samples->front().label("cluster") != config.cluster_name ||
-         samples->front().label("node") != std::to_string(id)))
-      samples = Error(Code::unreachable, "the sp-stat of another node answers at its address");
-    if (!samples.ok())
-      samples = Error(samples.error()).with(fmt::format("node {} ({}) is left out", id, node.name));
-  }
+Round ask_nodes(const cli::Config& config, NodeId own, const std::vector<Source>& hosts) {
+  std::vector<Source> sources = node_sources(config, own);
+  std::ranges::copy_if(hosts, std::back_inserter(sources), &Source::is_up);
+  Round round{std::chrono::steady_clock::now(), {}};
+  const auto take = [&](const Source& source, const api::HttpAnswer& answer) {
+    auto samples = samples_of(config, source, answer);
+    if (!samples.ok()) samples = Error(samples.error()).with(source.text() + " is left out");
+    round.nodes.push_back(std::move(samples));
+    return true;
+  };
+  ask_sources(sources, local_metrics_question(node_patience), take);
   return round;
 }
 
@@ -61,12 +59,14 @@ Status show_top(const cli::Config& config, TopOptions options) {
   const bool redraws =
       !options.batch && options.output.format == cli::Format::table && isatty(STDOUT_FILENO) != 0;
   if (!redraws && !options.batch && !options.count) options.count = 1;
-  const auto transport = cli::metrics_transport(config, options.node);
-  Round before = ask_nodes(config, transport);
+  // If the list is missing because a node is silent, each table names that node.
+  std::vector<Source> hosts;
+  if (auto found = host_sources(config, options.node); found.ok()) hosts = std::move(*found);
+  Round before = ask_nodes(config, options.node, hosts);
   bool has_answers = false;
   for (uint64_t shown = 0; shown < options.count.value_or(UINT64_MAX); ++shown) {
     std::this_thread::sleep_until(before.begun + options.interval);
-    Round after = ask_nodes(config, transport);
+    Round after = ask_nodes(config, options.node, hosts);
     has_answers = show_between(before, after, options, redraws);
     if (std::ferror(stdout) != 0) return Error(Code::io, "cannot write to standard output");
     before = std::move(after);

@@ -6,6 +6,7 @@
 
 #include "platform/io/linux/file_lock.h"
 #include "tools/stats/http_linux.h"
+#include "tools/stats/sources_linux.h"
 
 namespace sp::stats::test {
 
@@ -45,9 +46,11 @@ TEST_CASE_FIXTURE(StatPort, "a request line without end is refused while it come
 TEST_CASE_FIXTURE(StatPort, "a scrape is answered while many requests are unfinished") {
   std::vector<io::OwnedFd> slow(64);
   for (io::OwnedFd& client : slow) client = sent("GET /met");
-  const auto answers = scrape_all({{"127.0.0.1", port}}, std::chrono::seconds(60));
-  REQUIRE(answers.front().ok());
-  CHECK(answers.front()->size() == 1);
+  const io::Address address{"127.0.0.1", port};
+  const api::HttpQuestion question = local_metrics_question(std::chrono::seconds(60));
+  const auto samples = samples_in(api::HttpCall(nullptr, address, question).run(), address);
+  REQUIRE(samples.ok());
+  CHECK(samples->size() == 1);
   char nothing = 0;
   CHECK(recv(slow.front().get(), &nothing, 1, MSG_DONTWAIT) < 0);  // none had to end for it
 }
