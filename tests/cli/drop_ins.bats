@@ -46,10 +46,9 @@ carried() { cat "etc/systemd/system/$1.service.d"/20-*.conf 2>/dev/null | sed -n
 }
 
 @test "only a new host stops activating the volume groups on volumes" {
-  [ ! -e /dev/storpool ] || skip "this machine has had volumes"
   install_first() {
     PATH=$PWD/bin:$PATH "$BATS_TEST_DIRNAME/../system/own_mounts.sh" \
-      sh -c 'mount --bind etc /etc && mount --bind lib /var/lib && sh "$0" configure ""' "$SP_SOURCE/packaging/sp.postinst"
+      sh -c 'mount --bind etc /etc && mount --bind lib /var/lib && mount -t tmpfs none /dev && sh "$0" configure ""' "$SP_SOURCE/packaging/sp.postinst"
   }
   mkdir -p etc/lvm lib/sp/block
   run upgrade
