@@ -2,7 +2,7 @@
 //   sp-volume list | show NAME | status [NAME] | space [NAME] | info NAME | create NAME |
 //             resize NAME SIZE | move NAME | rebase NAME | moving | rename NAME NEW | update NAME |
 //             freeze NAME | delete NAME NAME | deleted | undelete NAME | export NAME [FILE] |
-//             import NAME [FILE] | sparsify NAME
+//             import NAME [FILE | --from SOURCE] | sparsify NAME
 // Exit codes: sp(7). A change is reported as done when every server has it in force.
 #include <fmt/format.h>
 

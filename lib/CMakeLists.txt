@@ -113,7 +113,7 @@ sp_module(rescue/rebuild USES beacon store)
 sp_module(rescue/extract USES stream store)
 
 sp_module(tools/cli USES volumecare client os)
-sp_module(tools/volume USES cli disk stream)
+sp_module(tools/volume USES cli disk stream attach)
 sp_module(tools/admin USES cli audit)
 sp_module(tools/plan USES cli disk)
 sp_module(tools/drive USES cli health nvme)

@@ -60,6 +60,7 @@ void Importing::step() {
   if (filled_ == 0) {
     // Holes of a file begin and end where they like.
     const uint64_t hole = source_->skip_hole(), aligned = hole / limits::block_bytes;
+    read_bytes_ += hole;
     position_ += aligned * limits::block_bytes;
     piece_ = Buffer::allocate(limits::io_bytes_max);
     filled_ = hole % limits::block_bytes;
@@ -72,6 +73,7 @@ void Importing::step() {
 }
 
 void Importing::have(size_t size) {
+  read_bytes_ += size;
   filled_ += size;
   if (size != 0 && filled_ < piece_.size()) return step();
   const size_t over = filled_ % limits::block_bytes;

@@ -36,7 +36,8 @@ class Importing {
   using Grow = std::function<void(uint64_t size_bytes, Callback<void(Status)> done)>;
   Importing(io::Host& host, client::BlockDevice& device, std::unique_ptr<ByteSource> source,
             Grow grow, Callback<void(Status)> done);
-  uint64_t position() const { return position_; }  // in the end: the size of the image
+  uint64_t position() const { return position_; }      // in the end: the size of the image
+  uint64_t read_bytes() const { return read_bytes_; }  // with holes, and not rounded to blocks
 
  private:
   void step();
@@ -50,6 +51,7 @@ class Importing {
   Buffer piece_;
   size_t filled_ = 0;
   uint64_t position_ = 0;
+  uint64_t read_bytes_ = 0;
   Status outcome_;
   Callback<void(Status)> done_;
 };

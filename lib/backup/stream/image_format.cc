@@ -11,8 +11,9 @@ namespace {
 
 using namespace std::string_view_literals;
 
-// `image`: qemu-img reads it, by this name; `packed`: this command writes what is in it.
-enum class Kind : uint8_t { image, packed, archive, sparse, stream };
+// `image`: qemu-img reads it, by this name; `packed`: this command writes what is in it;
+// `foreign`: only another product reads it, and `tool` is the advice.
+enum class Kind : uint8_t { image, packed, archive, sparse, stream, foreign };
 
 struct Format {
   const char* name;
@@ -22,6 +23,10 @@ struct Format {
   const char* tool;
   bool at_end = false;
 };
+
+constexpr char ceph_advice[] =
+    "import the RBD image itself, with --from rbd:POOL/IMAGE --source-format raw";
+constexpr char zfs_advice[] = "restore it with 'zfs receive', and import the device of the zvol";
 
 // As their own documents have them.
 constexpr Format formats[] = {
@@ -51,11 +56,27 @@ constexpr Format formats[] = {
     {"a tar archive", 257, "ustar"sv, Kind::archive, "tar -xf"},
     {"a sparse image of Android", 0, "\x3a\xff\x26\xed\1\0"sv, Kind::sparse, "simg2img"},
     {"a stream of 'sp-snap send'", 0, "SPSTREAM"sv, Kind::stream, "sp-snap receive"},
+    {"a stream of Ceph's 'rbd export-diff'", 0, "rbd diff v"sv, Kind::foreign, ceph_advice},
+    {"a stream of Ceph's 'rbd export --export-format 2'", 0, "rbd image v"sv, Kind::foreign,
+     ceph_advice},
+    {"a VMA backup of Proxmox", 0, "VMA\0\0\0\0\1"sv, Kind::foreign,
+     "unpack it with 'vma extract', and import each disk"},
+    {"a stream of 'zfs send'", 8, "\xac\xcb\xba\xf5\2\0\0\0"sv, Kind::foreign, zfs_advice},
+    {"a stream of 'zfs send'", 8, "\0\0\0\2\xf5\xba\xcb\xac"sv, Kind::foreign, zfs_advice},
+    {"a stream of 'btrfs send'", 0, "btrfs-stream\0"sv, Kind::foreign,
+     "restore it with 'btrfs receive', and import the image that is in it"},
 };
 
 bool holds(Bytes bytes, const Format& format) {
   return bytes.size() >= format.offset + format.magic.size() &&
          std::memcmp(bytes.data() + format.offset, format.magic.data(), format.magic.size()) == 0;
+}
+
+// Little-endian.
+uint64_t header_u32(Bytes head, size_t offset) {
+  uint64_t value = 0;
+  for (size_t i = 0; i < 4; i++) value |= std::to_integer<uint64_t>(head[offset + i]) << (8 * i);
+  return value;
 }
 
 // For a shell.
@@ -76,8 +97,8 @@ std::string command(const Format& format, const std::string& file, const std::st
   const std::string saved = file.empty() ? "write it to a file, then " : "";
   switch (format.kind) {
     case Kind::image:
-      return fmt::format("{}qemu-img convert -f {} -O raw {} {}, and import that", saved,
-                         format.tool, name, raw);
+      return fmt::format("{}{} --from {} --source-format {}", saved, import, name, format.tool);
+    case Kind::foreign: return format.tool;
     case Kind::sparse:
       return fmt::format("{}{} {} {}, and import that", saved, format.tool, name, raw);
     case Kind::archive:
@@ -129,6 +150,41 @@ Status check_is_raw(Bytes head, Bytes tail, const std::string& file, const std::
   return Error(Code::invalid, fmt::format("{} is {}, not a raw image: {} (--raw takes it as it is)",
                                           file.empty() ? "standard input" : file, found->name,
                                           command(*found, file, import)));
+}
+
+bool is_foreign_stream(Bytes head) {
+  return std::ranges::any_of(formats, [head](const Format& format) {
+    return format.kind == Kind::foreign && holds(head, format);
+  });
+}
+
+// UEFI specification, 5.2. With larger sectors the real end is later, so this is a lower bound.
+uint64_t end_of_partitions(Bytes head) {
+  constexpr size_t table = 446, entry_bytes = 16, signature = 510, sector_bytes = 512;
+  if (head.size() < sector_bytes || head[signature] != std::byte{0x55} ||
+      head[signature + 1] != std::byte{0xaa})
+    return 0;
+  uint64_t end = 0;
+  for (size_t entry = table; entry < signature; entry += entry_bytes) {
+    if ((head[entry] & std::byte{0x7f}) != std::byte{0}) return 0;  // boot code, and no table
+    const uint64_t first = header_u32(head, entry + 8), count = header_u32(head, entry + 12);
+    const bool is_used = head[entry + 4] != std::byte{0};
+    if (is_used && count != UINT32_MAX) end = std::max(end, first + count);
+  }
+  return end * sector_bytes;
+}
+
+uint64_t vdi_file_bytes(Bytes head) {
+  constexpr size_t data_offset = 0x158, block_size = 0x178, allocated_count = 0x184;
+  if (head.size() < image_ends_bytes) return 0;
+  return header_u32(head, data_offset) +
+         header_u32(head, block_size) * header_u32(head, allocated_count);
+}
+
+bool is_differencing_vhd(Bytes head) {
+  constexpr size_t disk_type = 60;
+  return head.size() >= image_ends_bytes && std::memcmp(head.data(), "conectix", 8) == 0 &&
+         std::memcmp(head.data() + disk_type, "\0\0\0\4", 4) == 0;
 }
 
 HeadReader::HeadReader(io::Host& host, std::unique_ptr<ByteSource> source,

@@ -13,8 +13,15 @@ namespace sp::replicate {
 constexpr size_t image_ends_bytes = 512;  // of either end, enough for all formats
 
 // Code::invalid for what has to be converted. `file`: empty for standard input; `import`: the
-// command that was typed, which takes the image from there when it ends in " -".
+// command that was typed, without its source.
 Status check_is_raw(Bytes head, Bytes tail, const std::string& file, const std::string& import);
+// Whether this begins a backup or replication stream of another product.
+bool is_foreign_stream(Bytes head);
+
+// What the first sector says about the rest. Sizes are in bytes, and 0 if they are unknown.
+uint64_t end_of_partitions(Bytes head);  // of an MBR, or the protective MBR of a GPT
+uint64_t vdi_file_bytes(Bytes head);
+bool is_differencing_vhd(Bytes head);
 
 // The first bytes of a source, up to image_ends_bytes, and one that still has them. `done` runs in
 // a later turn; not at all once this is destroyed.

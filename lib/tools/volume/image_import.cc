@@ -6,6 +6,7 @@
 #include "backup/stream/fd_stream_linux.h"
 #include "backup/stream/image.h"
 #include "backup/stream/image_format.h"
+#include "platform/base/units.h"
 #include "platform/io/linux/real_host.h"
 #include "tools/cli/exit_code.h"
 #include "tools/volume/import_volume.h"
@@ -25,12 +26,13 @@ struct Importer {
   Result<std::shared_ptr<void>> start(cli::Daemon& daemon);
   Status open(cli::Daemon& daemon, HeadReader::Headed headed);
   void begin(client::Standalone& attached);
-  Status finish();
+  Status check_complete() const;
 
   cli::Remote& remote;
   const ImageValues& v;
   ImportVolume volume;
-  uint64_t position = 0;
+  uint64_t read_bytes = 0;
+  uint64_t partitioned_bytes = 0;
   OpenedSource opened;
   std::unique_ptr<HeadReader> head;
   std::unique_ptr<VolumeWork> work;
@@ -46,7 +48,7 @@ Result<std::shared_ptr<void>> Importer::start(cli::Daemon& daemon) {
         if (!begun.ok()) daemon.finish(std::move(begun));
       });
   return std::shared_ptr<void>(nullptr, [this](void*) {
-    if (importing) position = importing->position();
+    if (importing) read_bytes = importing->read_bytes();
     importing.reset();
     work.reset();
     head.reset();
@@ -57,22 +59,21 @@ Result<std::shared_ptr<void>> Importer::start(cli::Daemon& daemon) {
 // Nothing else goes on in this process yet: the calls may wait.
 Status Importer::open(cli::Daemon& daemon, HeadReader::Headed headed) {
   opened.source = std::move(headed.source);
-  const std::string command =
-      fmt::format("sp-volume import {} - --template {}{}", v.name, v.template_name,
-                  v.size ? fmt::format(" --size {}", *v.size) : "");
-  const Status raw =
-      v.raw ? Status()
-            : check_is_raw(headed.head, opened.tail, v.file == "-" ? "" : v.file, command);
+  partitioned_bytes = end_of_partitions(headed.head);
+  const Status raw = v.raw ? Status()
+                           : check_is_raw(headed.head, opened.tail, v.file == "-" ? "" : v.file,
+                                          import_command(v));
   // A pipe has no size. It may come from an export of a volume that holds such a file.
-  if (!raw.ok() && opened.size_bytes != 0) return raw;
+  if (!raw.ok() && (opened.size_bytes != 0 || is_foreign_stream(headed.head))) return raw;
   if (!raw.ok())
     fmt::print(stderr, "warning: it is imported as it is, but {}\n", raw.error().message());
-  const uint64_t known = std::max(opened.size_bytes, v.size.value_or(0));
-  SP_CHECK(volume.make(known == 0 ? size_step : rounded_up(known, limits::block_bytes)));
-  const WorkOptions options{.volume = volume.name(),
+  const uint64_t image_bytes = v.image_size.value_or(opened.size_bytes);
+  const uint64_t known = volume.size_for(image_bytes);
+  SP_CHECK(volume.make(known == 0 ? size_step : known));
+  const WorkOptions options{.volume = volume.local_id(),
                             .rights = map::Rights::read_write,
                             .program = "sp-volume import",
-                            .size_bytes = opened.size_bytes};
+                            .size_bytes = image_bytes};
   SP_TRY(work, VolumeWork::start(
                    daemon, remote, options, [this](client::Standalone& to) { begin(to); },
                    [this] { return importing ? importing->position() : 0; }));
@@ -80,8 +81,8 @@ Status Importer::open(cli::Daemon& daemon, HeadReader::Headed headed) {
 }
 
 void Importer::begin(client::Standalone& attached) {
-  const map::Volume* const row = attached.member().map().find_volume(volume.name());
-  if (row == nullptr) return work->end(Error(Code::not_found, volume.name() + " was renamed"));
+  const map::Volume* const row = attached.member().map().find_volume(volume.local_id());
+  if (row == nullptr) return work->end(Error(Code::not_found, "the new volume was deleted"));
   auto grow = [&attached, id = row->id](uint64_t size_bytes, Callback<void(Status)> done) {
     map::UpdateVolume update;
     update.volume = id;
@@ -95,9 +96,25 @@ void Importer::begin(client::Standalone& attached) {
                                           [this](Status done) { work->end(std::move(done)); });
 }
 
-Status Importer::finish() {
-  if (position == 0) return Error(Code::invalid, "the image is empty: nothing was made of it");
-  return volume.finish(rounded_up(std::max(position, v.size.value_or(0)), limits::block_bytes));
+// A broken pipe ends like a complete one. Only --image-size is proof, because a short image in a
+// larger volume is a valid request.
+Status Importer::check_complete() const {
+  if (v.image_size && read_bytes != *v.image_size)
+    return Error(Code::failed, fmt::format("read {} bytes, but --image-size is {}: volume {} was "
+                                           "not created; check the source, then repeat the command",
+                                           read_bytes, *v.image_size, v.name));
+  if (read_bytes == 0) return Error(Code::invalid, "the image is empty: nothing was made of it");
+  if (v.image_size) return {};
+  const uint64_t asked_bytes = opened.size_bytes == 0 ? v.size.value_or(0) : 0;
+  const uint64_t expected_bytes = std::max(partitioned_bytes, asked_bytes);
+  if (rounded_up(read_bytes, limits::block_bytes) < expected_bytes)
+    fmt::print(stderr,
+               "warning: the image may be incomplete: it ended after {}, but {} says {} "
+               "(--image-size makes this an error)\n",
+               format_size(read_bytes),
+               expected_bytes == asked_bytes ? "--size" : "its partition table",
+               format_size(expected_bytes));
+  return {};
 }
 
 }  // namespace
@@ -107,10 +124,9 @@ int import_image(cli::Remote& remote, const ImageValues& v) {
   const int code =
       run_work("sp-volume", [&](cli::Daemon& daemon) { return importer.start(daemon); });
   if (code != cli::exit_done) return importer.volume.remove(code);
-  const Status finished = importer.finish();
-  if (!finished.ok()) return importer.volume.remove(remote.failed(finished.error()));
-  fmt::print("volume {} created of the image\n", v.name);
-  return code;
+  const Status complete = importer.check_complete();
+  if (!complete.ok()) return importer.volume.remove(remote.failed(complete.error()));
+  return importer.volume.finish(importer.read_bytes);
 }
 
 }  // namespace sp::replicate

@@ -75,7 +75,60 @@ int export_image(cli::Remote& remote, const ImageValues& v) {
   return noted.ok() ? outcome : remote.failed(noted.error());
 }
 
+Status check_import_options(const ImageValues& v) {
+  if (v.from.empty()) {
+    if (v.source_format.empty() && v.source_secret.empty() && v.allowed_files.empty()) return {};
+    return Error(Code::invalid,
+                 "--source-format, --source-secret and --allow-file need --from SOURCE");
+  }
+  if (!v.file.empty()) return Error(Code::invalid, "give either FILE or --from");
+  if (v.from == "-") return Error(Code::invalid, "import standard input without --from");
+  if (v.image_size) return Error(Code::invalid, "--image-size is for an import without --from");
+  if (v.source_format.empty())
+    return Error(Code::invalid,
+                 "--from needs --source-format, because the format is never guessed: a block "
+                 "device or an RBD image is usually raw");
+  if (v.raw && v.source_format != "raw")
+    return Error(Code::invalid, "--raw contradicts --source-format " + v.source_format);
+  return {};
+}
+
+void add_import_verb(cli::Options& options, cli::Remote& remote, ImageValues& v) {
+  auto& in = options.verb("import", "Create a volume from an image, or from other storage.");
+  in.argument("NAME", v.name, "Name of the new volume.");
+  in.optional_argument("FILE", v.file, "Raw image to read, or - for standard input (the default).");
+  in.text("--template", "NAME", v.template_name, "Template that sets how the volume is stored.")
+      .required();
+  in.room("--size", v.size, "Size, such as 10G (default: the size of the image).");
+  in.size("--image-size", v.image_size,
+          "Fail unless the raw image has exactly this size. Detects a broken pipe.");
+  in.flag("--raw", v.raw,
+          "Import the bytes as they are, even if the file looks like another image format.");
+  in.text("--from", "SOURCE", v.from,
+          "Read this file, device or URL with qemu-img, such as rbd:POOL/IMAGE.");
+  in.choice("--source-format", source_formats(), v.source_format,
+            "Format of the source. Required with --from.");
+  in.text("--source-secret", "FILE", v.source_secret,
+          "File with a password, which the source can use as the secret 'source'.");
+  in.list("--allow-file", "PATH", v.allowed_files,
+          "Let the image refer to this file, or to files in this directory. May be repeated.");
+  in.check([&v] { return cli::checked_name(api::NameKind::volume, v.name); });
+  in.check([&v] { return check_import_options(v); });
+  in.check([&remote] { return remote.check_own_cluster(); });
+  in.run([&] { return v.from.empty() ? import_image(remote, v) : import_source(remote, v); });
+}
+
 }  // namespace
+
+std::vector<std::string> source_formats() {
+  return {"raw",  "qcow2", "vmdk",      "vhdx", "vpc",   "vdi",  "luks",
+          "qcow", "qed",   "parallels", "dmg",  "bochs", "cloop"};
+}
+
+std::string import_command(const ImageValues& v) {
+  return fmt::format("sp-volume import {} --template {}{}", v.name, v.template_name,
+                     v.size ? fmt::format(" --size {}", *v.size) : "");
+}
 
 void add_image_verbs(cli::Options& options, cli::Remote& remote, ImageValues& v) {
   const auto is_here = [&remote] { return remote.check_own_cluster(); };
@@ -93,16 +146,7 @@ void add_image_verbs(cli::Options& options, cli::Remote& remote, ImageValues& v)
     return Error(Code::invalid, "--map is for --skip-damaged");
   });
   out.check(is_here).run([&] { return export_image(remote, v); });
-  auto& in = options.verb("import", "Create a volume from a raw image.");
-  in.argument("NAME", v.name, "Name of the new volume.");
-  in.optional_argument("FILE", v.file, "Image to read, or - for standard input (the default).");
-  in.text("--template", "NAME", v.template_name, "Template that sets how the volume is stored.")
-      .required();
-  in.room("--size", v.size, "Size, such as 10G (default: the size of the image).");
-  in.flag("--raw", v.raw,
-          "Import the bytes as they are, even if the file looks like another image format.");
-  in.check([&v] { return cli::checked_name(api::NameKind::volume, v.name); });
-  in.check(is_here).run([&] { return import_image(remote, v); });
+  add_import_verb(options, remote, v);
   options.verb("sparsify", "Free the space of blocks that contain only zeros.")
       .argument("NAME", v.name, "Name of the volume, or ~ID.")
       .check(is_here)

@@ -10,17 +10,22 @@ namespace sp::replicate {
 class ImportVolume {
  public:
   ImportVolume(cli::Remote& remote, const ImageValues& values);
-  const std::string& name() const { return name_; }
-  // Code::invalid, Code::exists: the name that was asked for cannot be had.
+  uint64_t size_for(uint64_t image_bytes) const;  // whole blocks, and at least --size
+  // Replaces the volume of a killed import. Code::invalid, Code::exists: the name cannot be used.
   Status make(uint64_t size_bytes);
-  Status finish(uint64_t size_bytes);
+  const std::string& local_id() const { return local_id_; }  // "~ID", to attach it
+  // Gives the volume its size and name, or removes it. Prints the result; returns the exit code.
+  int finish(uint64_t image_bytes);
   int remove(int code);  // what is there of it; `code`: why
 
  private:
+  Status remove_predecessor();
+
   cli::Remote& remote_;
   const ImageValues& values_;
   const std::string name_;
   std::string id_;  // "~GLOBALID" once it is made: another volume may get its name meanwhile
+  std::string local_id_;
 };
 
 }  // namespace sp::replicate

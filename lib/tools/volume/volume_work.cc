@@ -68,7 +68,8 @@ void VolumeWork::show(uint64_t before) {
   const uint64_t now = position_();
   // The first second after a resumption says nothing of its speed.
   const uint64_t speed = before == 0 ? 0 : now - std::min(now, before);
-  cli::show_progress(cli::progress_text(now, options_.size_bytes, speed));
+  cli::show_progress(options_.progress_line ? options_.progress_line()
+                                            : cli::progress_text(now, options_.size_bytes, speed));
   progress_.arm(std::chrono::seconds(1), [this, now] { show(now); });
 }
 

@@ -16,8 +16,9 @@ namespace sp::replicate {
 struct WorkOptions {
   std::string volume;  // its name, or "~ID"
   map::Rights rights = map::Rights::read_only;
-  std::string program;      // shown as who has it
-  uint64_t size_bytes = 0;  // of all there is to do; 0: nobody knows
+  std::string program;                           // shown as who has it
+  uint64_t size_bytes = 0;                       // of all there is to do; 0: nobody knows
+  std::function<std::string()> progress_line{};  // if set, it replaces the count of bytes
 };
 
 class VolumeWork {

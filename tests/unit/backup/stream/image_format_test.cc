@@ -10,25 +10,43 @@ TEST_CASE("an image of another format is named, with the command that converts i
     head.resize(512), tail.insert(0, 512 - tail.size(), '\0');
     const Status status =
         check_is_raw(std::as_bytes(std::span(head)), std::as_bytes(std::span(tail)), file,
-                     "sp-volume import web1 - --template t");
+                     "sp-volume import web1 --template t");
     return status.ok() ? "" : status.error().message();
   };
   CHECK_EQ(said("", "", "a.raw"), "");
   CHECK_EQ(said("\xeb\x63\x90", std::string(512, 'x'), "a.raw"), "");
-  CHECK_EQ(
-      said(std::string("QFI\xfb\0\0\0\3", 8), "", "a b.qcow2"),
-      "a b.qcow2 is a QCOW2 image, not a raw image: qemu-img convert -f qcow2 -O raw 'a b.qcow2' "
-      "'a b.qcow2.raw', and import that (--raw takes it as it is)");
-  CHECK_EQ(
-      said("\x28\xb5\x2f\xfd", "", "a.zst"),
-      "a.zst is compressed by zstd, not a raw image: zstd -dc <a.zst | sp-volume import web1 - "
-      "--template t (--raw takes it as it is)");
+  CHECK_EQ(said(std::string("QFI\xfb\0\0\0\3", 8), "", "a b.qcow2"),
+           "a b.qcow2 is a QCOW2 image, not a raw image: sp-volume import web1 --template t "
+           "--from 'a b.qcow2' --source-format qcow2 (--raw takes it as it is)");
+  CHECK_EQ(said("\x28\xb5\x2f\xfd", "", "a.zst"),
+           "a.zst is compressed by zstd, not a raw image: zstd -dc <a.zst | sp-volume import web1 "
+           "--template t (--raw takes it as it is)");
   CHECK_EQ(
       said("\x28\xb5\x2f\xfd", "", ""),
       "standard input is compressed by zstd, not a raw image: put 'zstd -dc |' before the command "
       "(--raw takes it as it is)");
   const std::string fixed_vhd = "conectix" + std::string(504, '\0');
-  CHECK_NE(said("\xeb\x63\x90", fixed_vhd, "a.vhd").find("convert -f vpc"), std::string::npos);
+  CHECK_NE(said("\xeb\x63\x90", fixed_vhd, "a.vhd").find("--source-format vpc"), std::string::npos);
+}
+
+TEST_CASE("a stream of another product is not taken for a raw image") {
+  using namespace std::string_literals;
+  for (const std::string& text :
+       {"rbd diff v1\n"s, "rbd diff v2\n"s, "rbd image v2\n"s, "VMA\0\0\0\0\1"s, "btrfs-stream\0"s,
+        "\0\0\0\0\0\0\0\0\xac\xcb\xba\xf5\2\0\0\0"s}) {
+    const Bytes head = std::as_bytes(std::span(text));
+    CHECK(is_foreign_stream(head));
+    CHECK_FALSE(check_is_raw(head, {}, "a", "").ok());
+    CHECK_FALSE(is_foreign_stream(head.first(3)));
+  }
+}
+
+TEST_CASE("only a VHD of type 4 needs a parent") {
+  std::string head = "conectix" + std::string(504, '\0');
+  for (const char type : {'\2', '\3', '\4'}) {
+    head[63] = type;
+    CHECK_EQ(is_differencing_vhd(std::as_bytes(std::span(head))), type == 4);
+  }
 }
 
 TEST_CASE("what was looked at of a source is still in it") {

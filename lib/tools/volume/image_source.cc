@@ -1,0 +1,191 @@
+#include "tools/volume/image_source.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "backup/stream/image_format.h"
+
+namespace sp::replicate {
+
+namespace {
+
+constexpr size_t image_layers_max = 256;
+
+// QEMU's rule: a colon before the first slash ends the name of a protocol.
+bool names_protocol(const std::string& name) { return name.find(':') < name.find('/'); }
+
+// With a directory in front, neither this name nor one relative to it is an option or a protocol.
+std::string name_for_qemu(const std::string& name) {
+  return names_protocol(name) || name.starts_with('/') || name.starts_with("./") ? name
+                                                                                 : "./" + name;
+}
+
+bool resolves_within(const std::string& file, const std::string& allowed) {
+  std::error_code no_file, no_allowed;
+  const auto path = std::filesystem::canonical(file, no_file);
+  const auto top = std::filesystem::canonical(allowed, no_allowed);
+  if (no_file || no_allowed) return false;
+  // An archive can contain a device node, so a directory allows only regular files.
+  return path == top ||
+         (std::mismatch(top.begin(), top.end(), path.begin(), path.end()).first == top.end() &&
+          std::filesystem::is_regular_file(path, no_file));
+}
+
+Status check_seekable(const std::string& name) {
+  if (names_protocol(name)) return {};
+  std::error_code failure;
+  const auto status = std::filesystem::status(name, failure);
+  if (failure)
+    return Error(failure == std::errc::no_such_file_or_directory ? Code::not_found : Code::failed,
+                 fmt::format("open {}: {}", name, failure.message()));
+  if (is_regular_file(status) || is_block_file(status)) return {};
+  return Error(Code::invalid,
+               name + " is not a file or a block device: import a pipe without --from");
+}
+
+// QEMU reads zeros after the end of a file.
+Status check_file_has(const std::string& name, uint64_t needed_bytes) {
+  std::error_code unknown;
+  const uint64_t size_bytes = std::filesystem::file_size(name, unknown);
+  if (unknown || size_bytes >= needed_bytes) return {};
+  return Error(Code::damaged, fmt::format("{} has only {} of {} bytes: copy the file again", name,
+                                          size_bytes, needed_bytes));
+}
+
+Result<api::Value> image_info_in(const QemuImg& run) {
+  const std::string text = run.output();
+  auto info = api::parse_json(text, text.size());
+  if (info.ok() && (*info)["virtual-size"].integer() != nullptr) return info;
+  return Error(Code::failed, "'qemu-img info' printed no size");
+}
+
+}  // namespace
+
+ImageSource::ImageSource(const ImageValues& values, std::chrono::milliseconds patience)
+    : values_(values),
+      patience_(patience),
+      top_{name_for_qemu(values.from), values.source_format} {}
+
+ImageSource::Run ImageSource::start(std::vector<std::string> arguments) const {
+  if (!values_.source_secret.empty()) {
+    std::string object = "secret,id=source,file=";
+    for (const char c : values_.source_secret) object.append(c == ',' ? 2 : 1, c);
+    arguments.insert(arguments.begin() + 1, {"--object", object});
+  }
+  return QemuImg::start(std::move(arguments), patience_);
+}
+
+ImageSource::Run ImageSource::start_info(const Layer& layer) const {
+  return start({"info", "--output=json", "-f", layer.format, "--", layer.name});
+}
+
+ImageSource::Run ImageSource::start_copy(const std::string& target) const {
+  return start({"convert", "-p", "-n", "--target-is-zero", "-W", "-f", top_.format, "-O", "raw",
+                "--", top_.name, target});
+}
+
+ImageSource::Run ImageSource::start_comparison(const std::string& target) const {
+  return start({"compare", "-p", "-f", top_.format, "-F", "raw", "--", top_.name, target});
+}
+
+Result<uint64_t> ImageSource::size_bytes_in(const QemuImg& finished_info) {
+  SP_TRY(const api::Value info, image_info_in(finished_info));
+  return static_cast<uint64_t>(*info["virtual-size"].integer());
+}
+
+Status ImageSource::check_allowed(const std::string& file, const char* role) const {
+  // qemu-img prints U+FFFD for bytes that are not UTF-8, so it would open another file than this.
+  if (file.find("\xef\xbf\xbd") != std::string::npos)
+    return Error(Code::refused,
+                 fmt::format("the name of the {} '{}' is not UTF-8: rename it", role, file));
+  for (const std::string& allowed : values_.allowed_files)
+    if (names_protocol(file) ? file == allowed : resolves_within(file, allowed)) return {};
+  return Error(
+      Code::refused,
+      fmt::format("the image names the {} '{}', whose content would get into the volume: "
+                  "if that file exists and belongs to the image, give it with --allow-file",
+                  role, file));
+}
+
+Status ImageSource::check_named_files(const api::Value& info) const {
+  const api::Value& details = info["format-specific"]["data"];
+  if (const std::string* const file = details["data-file"].text())
+    SP_CHECK(check_allowed(*file, "data file"));
+  for (const api::Value& extent : details["extents"].elements()) {
+    const std::string file = extent["filename"].text_or_empty();
+    if (file != info["filename"].text_or_empty()) SP_CHECK(check_allowed(file, "extent"));
+    const int64_t* const size_bytes = extent["virtual-size"].integer();
+    const bool is_flat = extent["cluster-size"].is_null();
+    if (is_flat && size_bytes != nullptr)
+      SP_CHECK(check_file_has(file, static_cast<uint64_t>(*size_bytes)));
+  }
+  if (info["backing-filename"].is_null()) return {};
+  const std::string backing = info["full-backing-filename"].text_or_empty();
+  SP_CHECK(check_allowed(backing, "backing file"));
+  const std::string format = info["backing-filename-format"].text_or_empty();
+  if (std::ranges::count(source_formats(), format) != 0) return {};
+  return Error(Code::refused,
+               fmt::format("the image states no image format for its backing file '{}': record it "
+                           "with 'qemu-img rebase -u -f FORMAT -b BACKING -F BACKING_FORMAT IMAGE'",
+                           backing));
+}
+
+// Faults that qemu-img does not report.
+Status ImageSource::check_header(const Layer& layer) const {
+  const bool must_look_raw = layer.format == "raw" && layer.name == top_.name && !values_.raw;
+  if (!must_look_raw && layer.format != "vpc" && layer.format != "vdi") return {};
+  SP_TRY(const auto run, start({"dd", "-f", "raw", fmt::format("bs={}", image_ends_bytes),
+                                "count=1", "if=" + layer.name, "of=/proc/self/fd/1"}));
+  SP_CHECK(run->wait());
+  const std::string text = run->output();
+  const Bytes head = std::as_bytes(std::span(text));
+  if (must_look_raw) return check_is_raw(head, {}, values_.from, import_command(values_));
+  if (layer.format == "vdi") return check_file_has(layer.name, vdi_file_bytes(head));
+  if (!is_differencing_vhd(head)) return {};
+  return Error(
+      Code::invalid,
+      "this is a differencing VHD, and qemu-img does not read its parent: merge them first");
+}
+
+Status ImageSource::check_metadata(const Layer& layer) const {
+  constexpr int only_leaks = 3, format_has_no_check = 63;  // exit codes, from qemu-img(1)
+  if (layer.format == "raw") return {};
+  SP_TRY(const auto run, start({"check", "-f", layer.format, "--", layer.name}));
+  Status checked = run->wait();
+  if (checked.ok() || run->exit_code() < 0) return checked;
+  if (run->exit_code() == only_leaks || run->exit_code() == format_has_no_check) return {};
+  return Error(
+      Code::damaged,
+      fmt::format("{} is incomplete or damaged: copy it again, or see 'qemu-img check'\n{}",
+                  layer.name, checked.error().message()));
+}
+
+Result<uint64_t> ImageSource::inspect() const {
+  uint64_t size_bytes = 0;
+  // One layer at a time, because --backing-chain would open each file before it is allowed.
+  std::vector<Layer> layers{top_};
+  while (true) {
+    SP_CHECK(check_seekable(layers.back().name));
+    SP_TRY(const auto run, start_info(layers.back()));
+    SP_CHECK(run->wait());
+    SP_TRY(const api::Value info, image_info_in(*run));
+    if (layers.size() == 1) size_bytes = static_cast<uint64_t>(*info["virtual-size"].integer());
+    SP_CHECK(check_named_files(info));
+    if (info["backing-filename"].is_null()) break;
+    if (layers.size() == image_layers_max)
+      return Error(Code::invalid, fmt::format("the backing files form a loop, or are more than {}",
+                                              image_layers_max - 1));
+    layers.push_back({info["full-backing-filename"].text_or_empty(),
+                      info["backing-filename-format"].text_or_empty()});
+  }
+  if (size_bytes == 0) return Error(Code::invalid, "the image is empty");
+  for (const Layer& layer : layers) {
+    SP_CHECK(check_header(layer));
+    SP_CHECK(check_metadata(layer));
+  }
+  return size_bytes;
+}
+
+}  // namespace sp::replicate

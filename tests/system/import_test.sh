@@ -1,0 +1,168 @@
+#!/usr/bin/env bash
+# import_test.sh: sp-volume import reads other formats and servers. An import that does not get the whole image creates no volume.
+# shellcheck disable=SC1091,SC2154,SC2016 # what one_cluster.sh sets and evaluates
+set -euo pipefail
+. "$(dirname "$0")/one_cluster.sh"
+cluster up --nodes 1 --disks 1 --size 256M >/dev/null
+cd "$dir"
+mkdir 'tmp &,' images
+export TMPDIR="$dir/tmp &,"
+
+import() { sp-volume import "${volume:-new}" --template demo "$@"; }
+from() { import --from "$1" --source-format "${@:2}"; } # source, format, option...
+volumes() { sp-volume list --format=tsv --no-header | cut -f1 | xargs; }
+said() { grep -q -- "$1" said.log || fail "'$1' is missing in: $(cat said.log)"; }
+gives() { # raw file, command...
+  "${@:2}" >said.log 2>&1 || fail "failed: ${*:2}"
+  [ "$(volumes)" = "${volume:-new}" ] || fail "after ${*:2}: $(volumes)"
+  [[ $(sp-volume list --json) != *unfinished-import* ]] || fail "the tag has stayed"
+  sp-volume export "${volume:-new}" | cmp - "$1"
+  sp-volume delete "${volume:-new}" --yes --now >/dev/null
+}
+refused() { # exit code, message, command...; $stays: the volumes afterwards
+  local code=0
+  "${@:3}" >said.log 2>&1 || code=$?
+  [ "$code" = "$1" ] || fail "exit code $code, not $1: ${*:3}"
+  said "$2"
+  [ "$(volumes)" = "${stays:-}" ] || fail "after ${*:3}: $(volumes)"
+}
+nbd="nbd+unix:///?socket=$dir/nbd"
+serve() { # option of qemu-nbd...
+  rm -f nbd nbd.pid
+  timeout 120 qemu-nbd --read-only --persistent --shared 4 --socket "$dir/nbd" --pid-file nbd.pid "$@" 2>>nbd.log &
+  wait_for '[ -s nbd.pid ] && [ -S nbd ]'
+}
+end_server() { kill -9 "$(cat nbd.pid)" && rm nbd.pid; }
+leave() { [ ! -e "$dir/nbd.pid" ] || end_server; }
+# After its first large read, this source takes minutes for the next.
+serve_slowly() { serve --object throttle-group,id=slow,x-bps-read=8192 --image-opts driver=throttle,throttle-group=slow,file.driver=file,file.filename=raw; }
+start_half_an_import() {
+  serve_slowly
+  sp-volume import new --template demo --from "$nbd" --source-format raw >half.log 2>&1 &
+  importer=$!
+  wait_for 'sp-volume space --json | jq -e "any(.storedSize > 0)" >/dev/null'
+}
+result_of_import() {
+  local code=0
+  wait "$importer" || code=$?
+  cat half.log
+  return "$code"
+}
+
+echo "formats"
+head -c 5M /dev/urandom >raw
+truncate -s 8M raw
+for format in qcow2 vmdk vdi; do
+  qemu-img convert -f raw -O $format raw "./-a, b.$format"
+  gives raw import "--from=-a, b.$format" --source-format $format
+  head -c 3M "./-a, b.$format" >short
+  refused 8 'copy.* again' from short $format
+done
+qemu-img convert -f raw -O vmdk -o subformat=streamOptimized raw ova.vmdk
+gives raw from ova.vmdk vmdk
+refused 2 'never guessed' import --from raw
+refused 2 'is a VMDK image' from ova.vmdk raw
+refused 1 'not in qcow2 format' from raw qcow2
+refused 3 'No such file' from missing raw
+refused 1 qemu-utils env PATH="$build/bin" sp-volume import new --template demo --from raw --source-format raw
+
+echo "a size that is no multiple of 4 KiB"
+head -c 1050001 raw | tee odd >padded
+truncate -s %4096 padded
+gives padded from odd raw
+gives padded import --image-size 1050001 < <(cat odd)
+said '1050001 bytes'
+truncate -s 4M padded
+gives padded from odd raw --size 4M
+
+echo "files that an image names"
+qemu-img create -q -f qcow2 -b ../raw -F raw images/middle
+qemu-img create -q -f qcow2 -b middle -F qcow2 images/top
+refused 5 'backing file .*middle' from images/top qcow2
+refused 5 'backing file .*raw' from images/top qcow2 --allow-file images
+gives raw from images/top qcow2 --allow-file images --allow-file raw
+qemu-img create -q -f qed -b middle -F qcow2 images/unstated # QED records only the format raw
+refused 5 'no image format' from images/unstated qed --allow-file .
+qemu-img convert -f raw -O qcow2 -o data_file="$dir/data" raw images/split
+refused 5 'data file' from images/split qcow2
+gives raw from images/split qcow2 --allow-file data
+qemu-img convert -f raw -O vmdk -o subformat=monolithicFlat raw images/esx.vmdk
+gives raw from images/esx.vmdk vmdk --allow-file images/esx-flat.vmdk
+truncate -s 1M images/esx-flat.vmdk data
+refused 8 'has only' from images/esx.vmdk vmdk --allow-file images
+refused 8 'has only' from images/split qcow2 --allow-file data
+ln -sf ../raw images/esx-flat.vmdk
+refused 5 extent from images/esx.vmdk vmdk --allow-file images
+
+echo "secrets"
+printf swordfish >pass,word
+qemu-img convert --object secret,id=s,data=swordfish -f raw -O qcow2 -o encrypt.format=aes,encrypt.key-secret=s raw locked
+gives raw from 'json:{"encrypt.key-secret":"source","file":{"driver":"file","filename":"locked"}}' qcow2 --source-secret pass,word
+for source in none://me:swordfish@old/a none://me%swordfish@old/a 'none://old/a?signature=swordfish' none:vms/a:key=swordfish:id=me; do
+  refused 1 'list of processes' from "$source" raw
+  if grep swordfish said.log; then fail "a secret was printed"; fi
+done
+
+echo "pipes and streams"
+refused 1 'read 1050001 bytes' import --image-size 8M < <(cat odd)
+gives padded import --size 4M < <(cat odd)
+said 'may be incomplete'
+truncate -s 8M parted
+sfdisk -q parted <<<'label: gpt' >/dev/null
+truncate -s 1M parted
+gives parted import < <(cat parted)
+said 'partition table says 8'
+echo 'rbd diff v1' >stream
+truncate -s 4096 stream
+refused 2 Ceph import stream
+refused 2 Ceph import < <(cat stream)
+refused 2 Ceph from stream raw
+gives stream from stream raw --raw
+
+echo "a source that changes"
+mkdir changing
+printf '#!/bin/sh\n[ "$1" != compare ] || eval "$CHANGE"\nexec %s "$@"\n' "$(command -v qemu-img)" >changing/qemu-img
+chmod +x changing/qemu-img
+for change in 'echo changed 1<>busy' 'truncate -s 6M busy'; do
+  cp raw busy
+  CHANGE=$change PATH=$dir/changing:$PATH refused 1 differs from busy raw
+done
+
+echo "a source that dies or hangs, and an interrupted import"
+start_half_an_import
+end_server
+refused 1 'was not created' result_of_import
+start_half_an_import
+kill "$importer"
+refused 130 interrupted result_of_import
+end_server
+serve_slowly
+refused 6 'has not answered' from "$nbd" raw --timeout 3s
+end_server
+[ -z "$(ls "$TMPDIR")" ] || fail "temporary files have stayed"
+
+echo "a killed import is repeated"
+start_half_an_import
+stays=new.importing refused 1 'another import' from raw raw
+kill -9 "$importer"
+end_server
+serve -f raw raw
+gives raw from "$nbd" raw
+end_server
+sp-volume create new.importing --size 4M --template demo >/dev/null
+stays=new.importing refused 1 exists from raw raw
+sp-volume delete new.importing --yes --now >/dev/null
+
+echo "a tenant"
+sp-tenant create acme --prefix acme- --max-size 12M --nodes 1 >/dev/null
+sp-token create acme --role volumes --tenant acme --output token >/dev/null
+as_tenant() { SP_TOKEN_FILE=$dir/token "$@"; }
+refused 7 acme- as_tenant from raw raw
+volume=acme-a refused 1 quota as_tenant from raw raw --size 16M
+CHANGE='echo again 1<>busy' PATH=$dir/changing:$PATH volume=acme-a refused 1 differs as_tenant from busy raw
+volume=acme-a gives raw as_tenant from ova.vmdk vmdk
+
+echo "a full cluster"
+head -c 300M <(yes) >large
+refused 1 'No space' from large raw
+echo "import_test: passed"
