@@ -17,11 +17,17 @@ using namespace sp;
 
 namespace {
 
+std::chrono::milliseconds in_ms(io::Duration time) {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(time);
+}
+
 struct Values {
   cli::ClusterOptions cluster;
   cli::OutputOptions output;
   cli::DaemonOptions daemon;
   health::ServiceOptions health;
+  std::chrono::milliseconds io_timeout = in_ms(nvme::ServiceOptions().io_patience);
+  std::chrono::milliseconds admin_timeout = in_ms(nvme::ServiceOptions().admin_patience);
   std::string serial;
   ClusterId cluster_id = 0;
   bool yes = false;
@@ -30,6 +36,11 @@ struct Values {
 Status check_duration(const std::string& option, std::chrono::milliseconds value) {
   if (value >= std::chrono::milliseconds(100) && value <= std::chrono::hours(6)) return {};
   return Error(Code::invalid, option + ": 100ms to 6h");
+}
+
+Status check_command_timeout(const std::string& option, std::chrono::milliseconds value) {
+  if (value >= std::chrono::seconds(1) && value <= std::chrono::minutes(10)) return {};
+  return Error(Code::invalid, option + ": 1s to 10m");
 }
 
 Status check_sysfs(const std::string& sysfs) {
@@ -116,7 +127,9 @@ struct Services {
 Result<std::shared_ptr<void>> serve(cli::Daemon& daemon, Values& v) {
   SP_TRY(const cli::NodeConfig node, own_node(v));
   auto service = std::make_shared<Services>();
-  auto started = cli::DirectService::start(daemon.real(), v.cluster_id, v.health);
+  auto started =
+      cli::DirectService::start(daemon.real(), v.cluster_id, v.health,
+                                {.admin_patience = v.admin_timeout, .io_patience = v.io_timeout});
   if (started.ok())
     service->direct = std::move(started).value();
   else
@@ -161,6 +174,12 @@ int main(int argc, char** argv) {
                 "Time between scans for drives and between NVMe health readings (default 10s).")
       .duration("--smartctl-interval", v.health.pace.smartctl_interval,
                 "Time between health readings of SATA and SAS drives (default 10m).")
+      .duration("--io-timeout", v.io_timeout,
+                "Reset a direct drive when an I/O command takes this long (default 30s).")
+      .duration("--admin-timeout", v.admin_timeout,
+                "Reset a direct drive when an admin command takes this long (default 60s).")
+      .check([&] { return check_command_timeout("--io-timeout", v.io_timeout); })
+      .check([&] { return check_command_timeout("--admin-timeout", v.admin_timeout); })
       .check([&] { return check_duration("--interval", v.health.pace.interval); })
       .check([&] { return check_duration("--smartctl-interval", v.health.pace.smartctl_interval); })
       .run([&] {

@@ -22,6 +22,9 @@ class Pci {
 
   virtual ~Pci() = default;
 
+  // Vendor in the upper half and device in the lower one, or `absent`.
+  virtual uint32_t id() const = 0;
+
   // Registers of BAR 0. The function sees all earlier stores to memory before a write.
   virtual uint32_t read(uint32_t offset) = 0;
   virtual void write(uint32_t offset, uint32_t value) = 0;

@@ -125,8 +125,9 @@ void DirectNode::start_service() {
   machine.bus = machine.kernel.serve(service_host_, [&machine](std::unique_ptr<nvme::Link> link) {
     machine.service->accept(std::move(link));
   });
-  machine.service.emplace(service_host_.host(), *machine.bus,
-                          nvme::ServiceOptions{.admin_patience = drive_patience});
+  machine.service.emplace(
+      service_host_.host(), *machine.bus,
+      nvme::ServiceOptions{.admin_patience = drive_patience, .io_patience = drive_patience});
 }
 
 void DirectNode::kill_service() {

@@ -15,6 +15,8 @@ using namespace std::chrono_literals;
 
 constexpr io::Duration look_pause_least = 50us, look_pause_most = 10ms;
 constexpr io::Duration shutdown_limit = 30s;
+// Quirks::rests_after_disable. The notice lets the servers see that a reset has begun.
+constexpr io::Duration rest_notice = 200ms, rest_time = 2500ms;
 // Services that die one after the other leave one command each. More than these: it hangs.
 constexpr uint64_t inherited_commands_max = 4;
 
@@ -22,7 +24,7 @@ constexpr uint32_t enabled_configuration = 1 << NVME_CC_EN_SHIFT |
                                            6 << NVME_CC_IOSQES_SHIFT |  // 2^6 bytes a command
                                            4 << NVME_CC_IOCQES_SHIFT;
 // Bits of dword 11 of the commands that create queues.
-constexpr uint32_t queue_is_contiguous = 1, queue_interrupts = 2;
+constexpr uint32_t queue_is_contiguous = 1, queue_interrupts = 2, queue_medium_priority = 2 << 1;
 
 constexpr uint64_t admin_address(size_t offset) { return window_of(0) + offset; }
 
@@ -34,6 +36,7 @@ Controller::Controller(io::Host& host, io::Pci& pci, io::Duration patience)
       ledger_(ledger_of(pci)),
       patience_(patience),
       capabilities_(pci.read(NVME_REG_CAP) | uint64_t{pci.read(NVME_REG_CAP + 4)} << 32),
+      quirks_(quirks_of(pci.id())),
       timer_(host.reactor) {}
 
 Status Controller::check_capabilities() const {
@@ -147,19 +150,31 @@ void Controller::resume(Done done) {
          });
 }
 
-// Clearing CC.EN while the controller is becoming ready has undefined results.
 void Controller::disable(Done done) {
   disabled_ = std::move(done);
+  if (!quirks_.rests_after_disable) return clear_enable();
+  const bool predecessor_died_resting = ledger_.rests.exchange(1) != 0;
+  timer_.arm(predecessor_died_resting ? rest_time : rest_notice, [this] { clear_enable(); });
+}
+
+// Clearing CC.EN while the controller is becoming ready has undefined results.
+void Controller::clear_enable() {
   const bool enabled = NVME_CC_EN(pci_.read(NVME_REG_CC)) != 0;
   const auto settled = [enabled](uint32_t status) {
     return !enabled || NVME_CSTS_RDY(status) != 0 || NVME_CSTS_CFS(status) != 0;
   };
   await("become ready", ready_limit(), settled, [this](const Status&) {
     pci_.write(NVME_REG_CC, 0);
-    await(
-        "stop", ready_limit(), [](uint32_t status) { return NVME_CSTS_RDY(status) == 0; },
-        std::move(disabled_));
+    if (!quirks_.rests_after_disable) return await_stop();
+    timer_.arm(rest_time, [this] { await_stop(); });
   });
+}
+
+void Controller::await_stop() {
+  ledger_.rests = 0;
+  await(
+      "stop", ready_limit(), [](uint32_t status) { return NVME_CSTS_RDY(status) == 0; },
+      std::move(disabled_));
 }
 
 void Controller::reset(Done done) {
@@ -224,6 +239,7 @@ void Controller::identify(uint32_t queue_count) {
 void Controller::shut_down(Done done) {
   done_ = std::move(done);
   ledger_.generation |= 1;
+  if (ledger_.rests != 0) return disable(std::move(done_));
   const bool works = condition().ok();
   if (works)
     pci_.write(NVME_REG_CC, enabled_configuration | NVME_CC_SHN_NORMAL << NVME_CC_SHN_SHIFT);
@@ -276,6 +292,7 @@ void Controller::create_next(uint32_t seat, uint32_t step) {
   } else {
     command.opcode = nvme_admin_create_sq;
     command.words[1] = queue_is_contiguous | id << 16;
+    if (quirks_.needs_medium_priority) command.words[1] |= queue_medium_priority;
   }
   submit(command, [this, seat, step](const Result<Completion>& answer) {
     if (!failed("to create a queue", answer)) create_next(seat, step + 1);

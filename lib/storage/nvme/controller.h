@@ -7,6 +7,7 @@
 #pragma once
 #include "platform/io/host.h"
 #include "storage/nvme/ledger.h"
+#include "storage/nvme/quirks.h"
 
 namespace sp::nvme {
 
@@ -24,6 +25,7 @@ class Controller {
   Status condition();
   uint32_t doorbell_stride_bytes() const;
   uint32_t queue_entries() const;
+  const Quirks& quirks() const { return quirks_; }
 
   // Ends all queues and commands, and begins a generation.
   void reset(Done done);
@@ -37,6 +39,8 @@ class Controller {
   // The same with data from the controller, which are in page() until the next operation.
   void fetch(Command command, Answered answered);
   Bytes page() const { return ledger_.admin.data; }
+  // The time limit of the command that is under way ends now.
+  void lose_patience() { wait_.until = host_.clock.now(); }
 
   // That a queue does not exist is no error. Afterwards no command of the seat is under way.
   void delete_queues(uint32_t seat, Done done);
@@ -51,6 +55,8 @@ class Controller {
   bool has_completed(uint64_t number) const;
   uint64_t ring(Command command);
   void disable(Done done);
+  void clear_enable();
+  void await_stop();
   void enable();
   void count_queues();
   void identify(uint32_t queue_count);
@@ -63,6 +69,7 @@ class Controller {
   Ledger& ledger_;
   const io::Duration patience_;
   const uint64_t capabilities_;
+  const Quirks quirks_;
 
   Done done_;  // of the whole operation
   Done disabled_;

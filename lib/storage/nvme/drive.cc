@@ -33,6 +33,10 @@ void Drive::hear(const std::shared_ptr<Link>& from, Message message) {
                        .text = "the drive service has too many requests"});
   // An offer that waits here would keep the kernel from getting the drive back.
   if (device_ || state_ == State::leaving) message.device.reset();
+  // The reset must not wait for the longer time limit of an admin command that hangs too.
+  if (message.verb == Verb::stuck && state_ == State::driven && holds_seat(message) &&
+      message.generation == ledger_->generation)
+    controller_->lose_patience();
   requests_.push_back({.from = from, .message = std::move(message)});
   step();
 }
@@ -238,6 +242,8 @@ void Drive::taken(Result<Bus::Taken> taken) {
 void Drive::drive(std::shared_ptr<io::Pci> device) {
   device_ = std::move(device);
   ledger_ = &ledger_of(*device_);
+  ledger_->io_patience_ms =
+      static_cast<uint32_t>(options_.io_patience / std::chrono::milliseconds(1));
   controller_.emplace(host_, *device_, options_.admin_patience);
   state_ = State::driven;
   recalled_ = worked_ = false;

@@ -143,6 +143,10 @@ Result<Grant> Drive::terms_of(const Extent& extent) const {
   const uint32_t exponent = controller.mdts == 0 ? transfer_exponent_max : controller.mdts;
   grant.transfer_bytes_max = page_bytes << std::min(exponent, transfer_exponent_max);
   grant.boundary_sectors = space.noiob;
+  if (const uint32_t stripe = controller.vs[3]; controller_->quirks().has_vendor_stripe &&
+                                                space.noiob == 0 && stripe != 0 &&
+                                                stripe <= transfer_exponent_max)
+    grant.boundary_sectors = (page_bytes << stripe) / grant.sector_bytes;
   grant.queues = ledger_->queues_per_seat;
   grant.queue_entries = controller_->queue_entries();
   grant.doorbell_stride_bytes = controller_->doorbell_stride_bytes();

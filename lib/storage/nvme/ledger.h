@@ -1,6 +1,7 @@
 // The ledger of a drive: all that a successor of the drive service needs to go on, in the shared
-// memory of io::Pci. The service may die between any two stores to it. Servers read `generation`
-// and nothing else. Also here: which I/O addresses and queues belong to a seat.
+// memory of io::Pci. The service may die between any two stores to it. Servers read only
+// `generation`, `io_patience_ms` and `rests`. Also here: which I/O addresses and queues belong to a
+// seat.
 //
 // A seat is the right of one process to drive one disk. Seat n has lock n of io::Pci, interrupt
 // vector n, one or two queues, and a window of I/O addresses. Window 0 is the service's.
@@ -76,6 +77,10 @@ struct Ledger {
   uint64_t tickets;
   uint64_t resets;  // not counting the first
   std::array<Seat, seats_max + 1> seats;
+
+  // A service of release 0.2.0 leaves these at 0.
+  std::atomic<uint32_t> io_patience_ms;  // ServiceOptions::io_patience
+  std::atomic<uint32_t> rests;  // in an odd generation: nobody may read the status (nvme/quirks.h)
 
   alignas(page_bytes) std::array<std::byte, page_bytes> identity;  // Identify Controller
   Admin admin;                                                     // at window_of(0)

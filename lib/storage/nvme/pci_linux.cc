@@ -7,11 +7,10 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/utsname.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstdlib>
 
 #include "storage/nvme/ledger.h"
 
@@ -49,10 +48,31 @@ io::OwnedFd duplicate(const io::OwnedFd& fd) {
 
 }  // namespace
 
+Status check_foreign_unmap(const std::function<int64_t()>& unmap) {
+  const pid_t child = fork();
+  if (child < 0) return vfio_error("no process can be started to test it");
+  if (child == 0) _exit(unmap() < 0 ? 1 : 0);
+  while (waitpid(child, nullptr, 0) < 0 && errno == EINTR) continue;
+  const int64_t left_bytes = unmap();
+  if (left_bytes < 0) return vfio_error("memory cannot be unmapped");
+  if (left_bytes == 0) return {};
+  return Error(
+      Code::failed,
+      "the vfio of this kernel cannot unmap the memory of another process: use Linux 6.0 or newer");
+}
+
+// The version of the kernel does not tell, because distributions put a newer vfio into old ones.
+Status VfioPci::probe_unmap() {
+  SP_CHECK(allocate(page_bytes, window_of(0)));
+  return check_foreign_unmap([container = container_.get()] {
+    vfio_iommu_type1_dma_unmap range{
+        .argsz = sizeof range, .iova = window_of(0), .size = page_bytes};
+    return ioctl(container, VFIO_IOMMU_UNMAP_DMA, &range) == 0 ? static_cast<int64_t>(range.size)
+                                                               : -1;
+  });
+}
+
 Status VfioPci::check_host() {
-  // An older vfio does not let the service unmap the memory of a server that has died.
-  if (utsname system{}; uname(&system) == 0 && std::strtol(system.release, nullptr, 10) < 6)
-    return Error(Code::failed, "the direct way needs Linux 6.0 or newer");
   SP_CHECK(open_container());
   return {};
 }
@@ -71,6 +91,7 @@ Result<std::shared_ptr<VfioPci>> VfioPci::open(io::FdWatcher& watcher, const std
     return vfio_error("the IOMMU group is not viable");
   if (ioctl(container, VFIO_SET_IOMMU, VFIO_TYPE1v2_IOMMU) != 0)
     return vfio_error("the IOMMU is refused; it has to remap interrupts");
+  SP_CHECK(pci->probe_unmap());
   pci->device_ = io::OwnedFd(ioctl(pci->group_.get(), VFIO_GROUP_GET_DEVICE_FD, address.c_str()));
   if (pci->device_.get() < 0) return vfio_error("the device cannot be opened");
   SP_CHECK(pci->enable());
@@ -161,6 +182,15 @@ std::vector<int> VfioPci::descriptors(bool with_lock) const {
   std::vector<int> list{container_.get(), group_.get(), device_.get()};
   if (with_lock) list.push_back(ledger_.get());
   return list;
+}
+
+uint32_t VfioPci::id() const {
+  const auto config = region_of(device_.get(), VFIO_PCI_CONFIG_REGION_INDEX);
+  uint16_t ids[2] = {};
+  if (!config.ok() || pread(device_.get(), ids, sizeof ids,
+                            static_cast<off_t>(config->offset + PCI_VENDOR_ID)) != sizeof ids)
+    return absent;
+  return uint32_t{ids[0]} << 16 | ids[1];
 }
 
 uint32_t VfioPci::read(uint32_t offset) {

@@ -5,6 +5,7 @@
 // device, which may block for a second. Thread rule: the reactor's, except for a handle that
 // watches nothing.
 #pragma once
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,11 @@
 #include "platform/io/pci.h"
 
 namespace sp::nvme {
+
+// Whether one process can end a mapping of another, as the service does for a server that has died.
+// `unmap` ends one mapping of the caller, and returns the bytes that it has unmapped, or -1. It
+// runs first in a forked process, where it may only make system calls, and then in the caller.
+Status check_foreign_unmap(const std::function<int64_t()>& unmap);
 
 class VfioPci final : public io::Pci {
  public:
@@ -33,6 +39,7 @@ class VfioPci final : public io::Pci {
   std::vector<int> descriptors(bool with_lock) const;
   void stop_watching() { watch_.reset(); }
 
+  uint32_t id() const override;
   uint32_t read(uint32_t offset) override;
   void write(uint32_t offset, uint32_t value) override;
   Status map(MutableBytes memory, uint64_t address) override;
@@ -50,6 +57,7 @@ class VfioPci final : public io::Pci {
   Status map_registers();
   Status map_ledger(int protection);
   Status enable();
+  Status probe_unmap();
   int set_triggers(uint32_t index, uint32_t first, const std::vector<int>& events) const;
   Status watch(uint32_t index, uint32_t number, Callback<void()> signalled);
 

@@ -35,6 +35,7 @@ struct Completion {
 
   // Type and code; 0 is success.
   uint16_t status() const { return status_and_phase >> 1 & 0x7ff; }
+  bool forbids_retry() const { return status_and_phase >> 15 != 0; }  // the bit DNR
   // The other members may be read once this has the expected value.
   uint16_t phase() const {
     const uint16_t word = *static_cast<const volatile uint16_t*>(&status_and_phase);
@@ -87,13 +88,12 @@ class Queue {
 
   bool has_news() const { return open_ > 0 && completions_[head_].phase() == phase_; }
 
-  // Calls `completed(id, status)` for each command that has ended; it must not push.
+  // Calls `completed(completion)` for each command that has ended; it must not push.
   template <class Completed>
   void reap(io::Pci& pci, Completed completed) {
     if (!has_news()) return;
     do {
-      const Completion& completion = completions_[head_];
-      completed(completion.id, completion.status());
+      completed(completions_[head_]);
       --open_;
       if (++head_ == entries_) {
         head_ = 0;

@@ -5,6 +5,7 @@
 #include <nvme/types.h>
 
 #include <algorithm>
+#include <bit>
 
 namespace sp::nvme {
 
@@ -12,6 +13,7 @@ namespace {
 
 constexpr uint64_t discard_bytes_max = uint64_t{1} << 30;  // of one command
 constexpr uint16_t put_off_max = 300;                      // ticks: 30 s
+constexpr uint8_t error_retries_max = 3;
 
 uint32_t offset_in_page(const std::byte* memory) {
   return static_cast<uint32_t>(reinterpret_cast<uintptr_t>(memory) % page_bytes);
@@ -60,6 +62,7 @@ inline SeatDisk::Slot& SeatDisk::take_slot(Request& request) {
   Slot& slot = slots_[id];
   slot.request = &request;
   slot.put_off = 0;
+  slot.retries = 0;
   slot.waits_for_tick = slot.repeated = false;
   slot.command = {.opcode = request.opcode, .id = id, .space = name_.space};
   return slot;
@@ -273,10 +276,11 @@ void SeatDisk::reap() {
 void SeatDisk::collect() {
   for (Queue& queue : queues_) {
     if (!queue.has_news()) continue;
-    queue.reap(*device_, [this](uint16_t id, uint16_t status) {
+    queue.reap(*device_, [this](const Completion& completion) {
+      const uint16_t id = completion.id, status = completion.status();
       // Nothing can be known of the caller's memory with a controller that invents completions.
       SP_ASSERT(id < slots_.size() && slots_[id].request != nullptr);
-      if (status == good || !puts_off(slots_[id], status)) complete(id, status);
+      if (status == good || !puts_off(slots_[id], completion)) complete(id, status);
     });
   }
 }
@@ -333,10 +337,21 @@ Error SeatDisk::error_of(const Request& request) const {
   }
 }
 
-// A drive may say so while it rebuilds its tables after a reset or a power loss.
-bool SeatDisk::puts_off(Slot& slot, uint16_t status) {
-  if (status != NVME_SC_NS_NOT_READY && status != NVME_SC_CMD_INTERRUPTED) return false;
-  slot.waits_for_tick = ++slot.put_off <= put_off_max;
+// A flush that has failed may have dropped what the cache held. A second one would hide that.
+bool SeatDisk::puts_off(Slot& slot, const Completion& completion) {
+  const uint16_t status = completion.status();
+  if (completion.forbids_retry() || status == NVME_SC_CAP_EXCEEDED) return false;
+  if (status == NVME_SC_NS_NOT_READY || status == NVME_SC_CMD_INTERRUPTED) {
+    // A drive may say so while it rebuilds its tables after a reset or a power loss.
+    slot.waits_for_tick = ++slot.put_off <= put_off_max;
+  } else if (slot.command.opcode == nvme_cmd_read || slot.command.opcode == nvme_cmd_write) {
+    slot.waits_for_tick = ++slot.retries <= error_retries_max;
+    if (slot.waits_for_tick && std::has_single_bit(++counts_.retried))
+      host_.log.warning("a command is repeated after an error",
+                        {{"disk", name_.text()},
+                         {"status", fmt::format("{:#x}", status)},
+                         {"so_far", counts_.retried}});
+  }
   return slot.waits_for_tick;
 }
 

@@ -5,7 +5,8 @@
 // submits what was open once more; a command that meets a second reset fails. If a reset may have
 // emptied a volatile cache of writes that were not flushed, the disk fails for good: neither a read
 // nor a flush could be believed. A disk that has failed gives up its seat at once. A command that
-// the drive is not ready for is submitted again with each tick, for a limited time.
+// the drive is not ready for is submitted again with each tick, for a limited time. So is a read
+// or a write whose error may pass, a few times.
 //
 // The destructor blocks while the drive may use the caller's memory. Thread rule: the reactor's.
 #pragma once
@@ -74,6 +75,7 @@ class SeatDisk final : public io::Disk, private io::Poller {
     uint32_t tick = 0;       // when it was submitted
     uint16_t copies = none;  // the first of its spare pages
     uint16_t put_off = 0;    // how often the drive was not ready for it
+    uint8_t retries = 0;     // after other errors
     bool waits_for_tick = false;
     bool repeated = false;
   };
@@ -109,7 +111,7 @@ class SeatDisk final : public io::Disk, private io::Poller {
   void complete(uint16_t id, uint16_t outcome);
   void submit_waiting();
   void finish();
-  bool puts_off(Slot& slot, uint16_t status);
+  bool puts_off(Slot& slot, const Completion& completion);
   void submit_put_off();
   void repeat_commands();
   void fail_requests();
@@ -128,6 +130,8 @@ class SeatDisk final : public io::Disk, private io::Poller {
   void fail(const std::string& why);
   void await_commands();
   uint32_t generation_now() const;
+  io::Duration patience() const;
+  bool may_read_status() const;
 
   io::Host& host_;
   Dialer& dialer_;

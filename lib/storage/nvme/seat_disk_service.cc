@@ -78,6 +78,15 @@ Status SeatDisk::map_memory() {
 
 uint32_t SeatDisk::generation_now() const { return ledger_of(*device_).generation; }
 
+io::Duration SeatDisk::patience() const {
+  const std::chrono::milliseconds told(ledger_of(*device_).io_patience_ms.load());
+  return told.count() != 0 ? io::Duration(told) : options_.patience;
+}
+
+bool SeatDisk::may_read_status() const {
+  return generation_now() % 2 == 0 || ledger_of(*device_).rests == 0;
+}
+
 void SeatDisk::listen() {
   link_->listen([this](const Message& message) { hear(message); },
                 [this] {
@@ -167,13 +176,13 @@ void SeatDisk::tick() {
   for (const Slot& slot : slots_)
     if (slot.request != nullptr) age = std::max(age, ticks_ - slot.tick);
   // Reading a register takes a microsecond: only when something is late.
-  if (device_ && (age > 1 || !live_)) {
+  if (device_ && (age > 1 || !live_) && may_read_status()) {
     const uint32_t status = device_->read(NVME_REG_CSTS);
     if (status == io::Pci::absent)
       fail("the drive is not there any more");
     else if (live_ && NVME_CSTS_CFS(status) != 0)
       tell(Verb::stuck, "the controller reports a fatal error");
-    else if (live_ && (age - 1) * seat_tick >= options_.patience)
+    else if (live_ && (age - 1) * seat_tick >= patience())
       tell(Verb::stuck, fmt::format("a command of {} has no answer after {} ms", name_.text(),
                                     (age - 1) * seat_tick / std::chrono::milliseconds(1)));
   }
@@ -201,13 +210,13 @@ void SeatDisk::fail(const std::string& why) {
 // IOMMU has to keep it off the memory.
 void SeatDisk::await_commands() {
   ring();
-  const int64_t pauses_until_stuck = options_.patience / blocking_pause;
-  for (int64_t pauses = 0; pauses < 3 * pauses_until_stuck; ++pauses) {
-    for (Queue& queue : queues_) queue.reap(*device_, [](uint16_t, uint16_t) {});
+  const int64_t pauses_until_stuck = std::min(options_.patience, patience()) / blocking_pause;
+  for (int64_t pauses = 0; pauses < 3 * options_.patience / blocking_pause; ++pauses) {
+    for (Queue& queue : queues_) queue.reap(*device_, [](const Completion&) {});
     const uint32_t generation = generation_now();
     if (queues_[0].open() + queues_[1].open() == 0) break;
     if (generation % 2 == 0 && generation != generation_) break;
-    if (device_->read(NVME_REG_CSTS) == io::Pci::absent) break;
+    if (may_read_status() && device_->read(NVME_REG_CSTS) == io::Pci::absent) break;
     if (pauses == pauses_until_stuck) tell(Verb::stuck, name_.text() + " cannot be closed");
     if (!device_->pause()) return;
   }

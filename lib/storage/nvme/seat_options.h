@@ -17,7 +17,9 @@ struct SeatOptions {
   std::function<MutableBytes()> arena;
   // With it, batches that come less than its spin() apart go to the queue without interrupts.
   io::PollingReactor* pollers = nullptr;
-  io::Duration patience = std::chrono::seconds(10);  // with a command, before asking for a reset
+  // With a command, before asking for a reset, if the service names no time. Also the most while
+  // the disk is being closed, because that blocks the server.
+  io::Duration patience = std::chrono::seconds(10);
 };
 
 struct SeatCounts {
@@ -25,6 +27,7 @@ struct SeatCounts {
   uint64_t polled = 0;
   uint64_t repeated = 0;  // after a reset
   uint64_t copied_bytes = 0;
+  uint64_t retried = 0;  // after an error
 };
 
 }  // namespace sp::nvme

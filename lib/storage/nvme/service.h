@@ -15,7 +15,9 @@ namespace sp::nvme {
 class Drive;
 
 struct ServiceOptions {
-  io::Duration admin_patience = std::chrono::seconds(20);
+  // How long a command may take before the controller is reset. The defaults are those of Linux.
+  io::Duration admin_patience = std::chrono::seconds(60);
+  io::Duration io_patience = std::chrono::seconds(30);
   io::Duration idle_time = std::chrono::seconds(10);  // without a seat, until it is given back
 };
 

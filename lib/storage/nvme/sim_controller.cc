@@ -14,13 +14,14 @@ constexpr uint32_t model_stride_bytes = 4;
 SimController::SimController(io::Host& host, ModelOptions options)
     : host_(host), options_(std::move(options)), timer_(host.reactor) {}
 
-uint32_t SimController::read(uint32_t offset) const {
+uint32_t SimController::read(uint32_t offset) {
   if (vanished_) return io::Pci::absent;
   switch (offset) {
     case NVME_REG_CAP: return (options_.queue_entries - 1) | 255u << NVME_CAP_TO_SHIFT;
     case NVME_REG_CAP + 4: return NVME_CAP_CSS_NVM << (NVME_CAP_CSS_SHIFT - 32);
     case NVME_REG_CC: return configuration_;
     case NVME_REG_CSTS:
+      disturbed_ = disturbed_ || host_.clock.now() < rests_until_;
       return uint32_t{ready_} << NVME_CSTS_RDY_SHIFT | uint32_t{fatal_} << NVME_CSTS_CFS_SHIFT |
              (shut_down_ ? NVME_CSTS_SHST_CMPLT << NVME_CSTS_SHST_SHIFT : 0);
     default: return 0;
@@ -73,7 +74,9 @@ std::byte* SimController::reach(uint64_t address, uint64_t size) const {
 
 void SimController::configure(uint32_t value) {
   const bool was_enabled = NVME_CC_EN(std::exchange(configuration_, value)) != 0;
-  if (NVME_CC_EN(value) == 0 || was_enabled) return settle();
+  if (was_enabled && NVME_CC_EN(value) == 0 && options_.rest_time.count() > 0)
+    rests_until_ = host_.clock.now() + options_.rest_time;
+  if (NVME_CC_EN(value) == 0 || was_enabled || disturbed_) return settle();
   const bool the_last_reset_was_awaited = !ready_;
   SP_ASSERT(the_last_reset_was_awaited);
   const auto ring_at = [this](uint32_t offset, uint32_t entries) {
@@ -106,7 +109,7 @@ void SimController::reset_function() {
   configuration_ = 0;
   settle();
   mappings_.clear();
-  vanished_ = false;
+  vanished_ = disturbed_ = false;
 }
 
 void SimController::vanish() {
@@ -164,6 +167,8 @@ void SimController::post(uint16_t queue, uint16_t id, uint16_t status, uint32_t 
   Ring& ring = completions_.at(from.completions);
   const bool the_completion_queue_has_room = (ring.tail + 1) % ring.entries != ring.head;
   SP_ASSERT(the_completion_queue_has_room);
+  if (status != 0 && status != NVME_SC_NS_NOT_READY && status != NVME_SC_DATA_XFER_ERROR)
+    status |= NVME_SC_DNR;
   const Completion completion{.result = result,
                               .head = static_cast<uint16_t>(from.head),
                               .queue = queue,

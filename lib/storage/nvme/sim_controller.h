@@ -29,6 +29,11 @@ struct ModelOptions {
   // Opens the medium when a command needs it. Commands fail while that does.
   std::function<Result<std::unique_ptr<io::Disk>>()> open_medium;
   bool closes_medium = false;  // whenever the last I/O queue ends
+  uint32_t pci_id = 0;
+  // If its status is read within this time after it was disabled, it never becomes ready again.
+  io::Duration rest_time{0};
+  uint8_t stripe_exponent = 0;  // of pages: a boundary that only vendor byte 3 tells
+  uint8_t queue_priority = 0;   // it refuses submission queues with another one
 };
 
 class SimController {
@@ -39,7 +44,7 @@ class SimController {
   const ModelOptions& options() const { return options_; }
 
   // `user` tells apart those who map and ring; the admin queue is anybody's.
-  uint32_t read(uint32_t offset) const;
+  uint32_t read(uint32_t offset);
   void write(uint64_t user, uint32_t offset, uint32_t value);
   Status map(uint64_t user, MutableBytes memory, uint64_t address, Buffer pinned = {});
   void unmap(uint64_t address, uint64_t size_bytes);
@@ -56,6 +61,8 @@ class SimController {
   void vanish();
   void be_not_ready(io::Duration time) { not_ready_until_ = host_.clock.now() + time; }
   void hang_at_log_page(uint8_t page) { hanging_log_page_ = page; }
+  // So many I/O commands get an error without "do not retry".
+  void fail_transfers(uint32_t count) { transfers_to_fail_ = count; }
   void lose_interrupts(uint32_t count) { interrupts_to_lose_ = count; }
 
   bool is_enabled() const { return ready_; }
@@ -127,7 +134,9 @@ class SimController {
   bool ready_ = false, hung_ = false, fatal_ = false, vanished_ = false, shut_down_ = false;
   int hanging_log_page_ = -1;
   io::Instant not_ready_until_{INT64_MIN};
-  uint32_t interrupts_to_lose_ = 0;
+  io::Instant rests_until_{INT64_MIN};
+  bool disturbed_ = false;
+  uint32_t interrupts_to_lose_ = 0, transfers_to_fail_ = 0;
   uint64_t fetched_ = 0, forced_ = 0, resets_ = 0;
   io::Timer timer_;
   std::unique_ptr<io::Disk> medium_;

@@ -86,6 +86,7 @@ uint16_t SimController::create_queue(const Command& command) {
     ring.vector = (command.words[1] & 2) != 0 ? upper : 0;
     if (ring.vector >= vector_count) return specific_status(NVME_SC_INVALID_VECTOR);
   } else {
+    if ((command.words[1] >> 1 & 3) != options_.queue_priority) return NVME_SC_INVALID_FIELD;
     ring.completions = upper;
     if (upper == 0 || !completions_.contains(upper)) return specific_status(NVME_SC_CQ_INVALID);
   }
@@ -101,6 +102,7 @@ uint16_t SimController::identify(const Command& command) {
     put_padded(controller.mn, "model of a controller");
     controller.mdts = options_.transfer_exponent;
     controller.nn = 1;
+    controller.vs[3] = options_.stripe_exponent;
     controller.oncs = NVME_CTRL_ONCS_DSM;
     controller.vwc = options_.volatile_cache ? NVME_CTRL_VWC_PRESENT : 0;
     std::memcpy(page, &controller, page_bytes);

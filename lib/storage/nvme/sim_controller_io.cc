@@ -16,6 +16,10 @@ void SimController::begin(uint16_t queue, const Command& command) {
   ++fetched_;
   if (command.space != 1) return end(job, NVME_SC_INVALID_NS);
   if (host_.clock.now() < not_ready_until_) return end(job, NVME_SC_NS_NOT_READY);
+  if (transfers_to_fail_ > 0) {
+    --transfers_to_fail_;
+    return end(job, NVME_SC_DATA_XFER_ERROR);
+  }
   if (!medium_) {
     auto opened = options_.open_medium();
     if (!opened.ok()) return end(job, NVME_SC_INTERNAL);

@@ -37,6 +37,7 @@ class SimPci final : public io::Pci, public std::enable_shared_from_this<SimPci>
     if (slot_.handles.empty()) slot_.controller.reset_function();
   }
 
+  uint32_t id() const override { return slot_.controller.options().pci_id; }
   uint32_t read(uint32_t offset) override { return slot_.controller.read(offset); }
   void write(uint32_t offset, uint32_t value) override {
     slot_.controller.write(user_, offset, value);

@@ -14,19 +14,21 @@ constexpr size_t error_entries_offset = 262;
 }  // namespace
 
 Result<std::unique_ptr<DirectService>> DirectService::start(io::RealHost& real, ClusterId cluster,
-                                                            const health::ServiceOptions& health) {
+                                                            const health::ServiceOptions& health,
+                                                            const nvme::ServiceOptions& options) {
   SP_TRY(auto listener,
          nvme::SocketListener::open(real.host().reactor, real.watcher(), nvme::service_folder()));
-  return std::make_unique<DirectService>(real, std::move(listener), cluster, health);
+  return std::make_unique<DirectService>(real, std::move(listener), cluster, health, options);
 }
 
 DirectService::DirectService(io::RealHost& real, std::unique_ptr<nvme::SocketListener> listener,
-                             ClusterId cluster, const health::ServiceOptions& health)
+                             ClusterId cluster, const health::ServiceOptions& health,
+                             const nvme::ServiceOptions& options)
     : host_(real.host()),
       interval_(health.pace.interval),
       listener_(std::move(listener)),
       bus_(real, nvme::service_folder(), cluster, {.sys = health.sysfs}),
-      service_(host_, bus_),
+      service_(host_, bus_, options),
       timer_(host_.reactor) {
   listener_->listen([this](std::unique_ptr<nvme::Link> link) { service_.accept(std::move(link)); });
   look();

@@ -15,9 +15,11 @@ class DirectService {
  public:
   // Code::refused: another service of this host owns the drives.
   static Result<std::unique_ptr<DirectService>> start(io::RealHost& real, ClusterId cluster,
-                                                      const health::ServiceOptions& health);
+                                                      const health::ServiceOptions& health,
+                                                      const nvme::ServiceOptions& options);
   DirectService(io::RealHost& real, std::unique_ptr<nvme::SocketListener> listener,
-                ClusterId cluster, const health::ServiceOptions& health);
+                ClusterId cluster, const health::ServiceOptions& health,
+                const nvme::ServiceOptions& options);
 
   std::vector<health::DirectDrive> drives() const;
   std::function<void()> on_change;  // of what drives() says

@@ -148,6 +148,30 @@ TEST_CASE("an error of the medium fails its request only") {
   CHECK(rig.await(server.write(0, 2)).ok());
 }
 
+TEST_CASE("a read or a write is repeated three times after an error that may pass") {
+  Rig rig;
+  const Server& server = rig.open(1);
+  rig.controller->fail_transfers(3);
+  CHECK(rig.await(server.write(0, 7), 1s).ok());
+  rig.controller->fail_transfers(3);
+  const Buffer page = filled(page_bytes, 0);
+  const Outcome read = pending();
+  server.disk->read(0, page.mutable_bytes(), into(read));
+  CHECK(rig.await(read, 1s).ok());
+  CHECK(page.data()[0] == std::byte{7});
+  rig.controller->fail_transfers(4);
+  CHECK(!rig.await(server.write(0, 8), 1s).ok());
+  CHECK(server.counts().retried == 9);
+}
+
+TEST_CASE("a flush that has failed is not repeated into a success") {
+  Rig rig({.volatile_cache = true});
+  const Server& server = rig.open(1);
+  REQUIRE(rig.await(server.write(0, 1, io::Durable::no)).ok());
+  rig.controller->fail_transfers(1);
+  CHECK(!rig.await(server.flush()).ok());
+}
+
 TEST_CASE("a completion may destroy the disk, and the others are dropped") {
   Rig rig;
   Server& server = rig.open(1);

@@ -9,7 +9,7 @@ TEST_CASE("a controller that hangs is reset once, and all servers repeat their c
   const Server &first = rig.open(1), &second = rig.open(2);
   rig.controller->hang();
   const Outcome one = first.write(0, 1), two = second.write(0, 2);
-  rig.world.run_for(9s);
+  rig.world.run_for(29s);
   CHECK(rig.facts().resets == 0);
   CHECK(rig.await(one, 2s).ok());
   CHECK(rig.await(two, 1s).ok());
@@ -34,7 +34,7 @@ TEST_CASE("a command that meets a second reset fails") {
   const Server& server = rig.open(1);
   rig.controller->hang();
   const Outcome outcome = server.write(0, 1);
-  REQUIRE(rig.world.run_until([&] { return server.counts().repeated == 1; }, 20s));
+  REQUIRE(rig.world.run_until([&] { return server.counts().repeated == 1; }, 40s));
   rig.controller->hang();
   CHECK(rig.await(outcome).error().code() == Code::io);
   CHECK(rig.await(server.write(0, 2)).ok());
@@ -110,7 +110,7 @@ TEST_CASE("a drive that hangs at a log page is not reset again and again") {
     std::vector<bool> is_read;
     for (const uint8_t page : {1, 2})
       rig.service->read_log("S1", page, 512, [&](const auto& log) { is_read.push_back(log.ok()); });
-    rig.world.run_for(60s);
+    rig.world.run_for(140s);
     CHECK(is_read == std::vector<bool>{false, true});
   }
   CHECK(rig.facts().resets == 2);
@@ -154,6 +154,35 @@ TEST_CASE("a drive that is pulled fails its disks, also without the service") {
     // The model is back once nobody holds it.
     rig.world.run_for(1s);
     CHECK(rig.await(rig.open(1).write(0, 2)).ok());
+  }
+}
+
+TEST_CASE("a running server follows the time limit of a new service") {
+  Rig rig;
+  const Server& server = rig.open(1);
+  for (const io::Duration limit : {2s, 100s}) {
+    rig.kill_service();
+    rig.start_service({.io_patience = limit});
+    rig.world.run_for(1s);
+    rig.controller->hang();
+    const Outcome outcome = server.write(0, 1);
+    rig.world.run_for(limit - 1s);
+    CHECK(!outcome->has_value());
+    CHECK(rig.await(outcome, 2s).ok());
+  }
+}
+
+TEST_CASE("an admin command may take a minute, but does not delay the reset for a write") {
+  for (const bool writes : {false, true}) {
+    Rig rig;
+    const Server& server = rig.open(1);
+    rig.controller->hang();
+    rig.service->read_log("S1", 2, 512, [](const auto&) {});
+    if (writes) server.write(0, 1);
+    rig.world.run_for(writes ? 29s : 59s);
+    CHECK(rig.facts().resets == 0);
+    rig.world.run_for(2s);
+    CHECK(rig.facts().resets == 1);
   }
 }
 

@@ -80,11 +80,11 @@ struct Rig {
     return options;
   }
 
-  void start_service() {
+  void start_service(ServiceOptions options = {}) {
     if (!service_host.alive()) service_host.restart();
     bus = machine.serve(service_host,
                         [this](std::unique_ptr<Link> link) { service->accept(std::move(link)); });
-    service.emplace(service_host.host(), *bus);
+    service.emplace(service_host.host(), *bus, options);
   }
   void kill_service() {
     service_host.kill(io::SimHost::Death::process);
