@@ -90,6 +90,9 @@ int main(int argc, char** argv) {
             "Allow hosts to write (the default for a new export of a volume).")
       .choice("--physical-block", {"512", "4096"}, v.physical_block,
               "Physical block size that hosts see, in bytes (default 4096 for a new export).")
+      .text("--wait-for-room", "DURATION", v.wait_for_room,
+            "How long a write waits on full disks: a duration, forever, or default (wait_for_room "
+            "in sp.toml). Use 0 for ESXi.")
       .flag("--force", v.force,
             "Fence a client that has a volume read-write. Also allow a change of the rights or the "
             "block size of an export that has hosts.")

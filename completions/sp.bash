@@ -60,7 +60,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-drive list") printf '%s\n' --help ;;
     "sp-drive show") printf '%s\n' --help ;;
     "sp-drive advise") printf '%s\n' --help ;;
-    "sp-drive serve") printf '%s\n' --help '--interval=DURATION' '--smartctl-interval=DURATION' --verbose ;;
+    "sp-drive serve") printf '%s\n' '--admin-timeout=DURATION' --help '--interval=DURATION' '--io-timeout=DURATION' '--smartctl-interval=DURATION' --verbose ;;
     "sp-drive release") printf '%s\n' --help ;;
     "sp-drive reset") printf '%s\n' --help --yes ;;
     "sp-encrypt ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
@@ -203,7 +203,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-target add-host") printf '%s\n' --help '--network=NET' '--secret-file=FILE' '--target-secret-file=FILE' '--target-user=USER' '--user=USER' ;;
     "sp-target update-host") printf '%s\n' --help '--network=NET' --no-secret --no-target-secret '--remove-network=NET' '--secret-file=FILE' '--target-secret-file=FILE' '--target-user=USER' '--user=USER' ;;
     "sp-target delete-host") printf '%s\n' --help ;;
-    "sp-target export") printf '%s\n' --all-hosts --force '--group=GROUP' --help '--host=NAME' '--physical-block=512|4096' --read-only --read-write ;;
+    "sp-target export") printf '%s\n' --all-hosts --force '--group=GROUP' --help '--host=NAME' '--physical-block=512|4096' --read-only --read-write '--wait-for-room=DURATION' ;;
     "sp-target unexport") printf '%s\n' --all-hosts --force --help '--host=NAME' ;;
     "sp-target move") printf '%s\n' --help '--to=NODE[.K]' ;;
     "sp-target balance") printf '%s\n' --dry-run --help ;;

@@ -1,6 +1,7 @@
-// reserve_tool INITIATOR URL reserve|write: one step of an iSCSI host, by libiscsi. `reserve`
-// registers and takes a reservation for writing; `write` writes one sector. The initiator port is
-// the same each time. Exit codes: 0 done, 3 reservation conflict, 1 anything else.
+// reserve_tool INITIATOR URL reserve|write|retry: one step of an iSCSI host, by libiscsi. `reserve`
+// registers and takes a reservation for writing; `write` writes one sector; `retry` does so again
+// after an error. It prints each sense. The initiator port is the same each time. Exit codes: 0
+// done, 3 reservation conflict, 1 anything else.
 #include <iscsi/iscsi.h>
 #include <iscsi/scsi-lowlevel.h>
 #undef static_assert  // libiscsi 1.20 defines a macro that breaks the standard headers
@@ -16,14 +17,21 @@ constexpr uint64_t key = 0x5eed;
 int code_of(scsi_task* task) {
   if (task == nullptr) return 1;
   const int status = task->status;
+  if (status == SCSI_STATUS_CHECK_CONDITION)
+    std::printf("%02x/%04x\n", static_cast<unsigned>(task->sense.key),
+                static_cast<unsigned>(task->sense.ascq));
   scsi_free_scsi_task(task);
   return status == SCSI_STATUS_GOOD ? 0 : status == SCSI_STATUS_RESERVATION_CONFLICT ? 3 : 1;
 }
 
 int step(iscsi_context* iscsi, int lun, std::string_view what) {
   std::array<unsigned char, 512> sector{};
-  if (what == "write")
+  sector.fill(1);  // zeros would need no space
+  const auto write = [&] {
     return code_of(iscsi_write10_sync(iscsi, lun, 0, sector.data(), 512, 512, 0, 0, 0, 0, 0));
+  };
+  if (what == "write") return write();
+  if (what == "retry") return write() == 0 ? 0 : write();
   scsi_persistent_reserve_out_basic keys{0, key, 0, 0, 1};
   const auto out = [&](int action, int type) {
     return code_of(iscsi_persistent_reserve_out_sync(iscsi, lun, action, 0, type, &keys));

@@ -20,6 +20,7 @@ class RoomQueue {
 
   // `wait_max`: of each, from its first refusal on; Duration::max(): for ever.
   explicit RoomQueue(io::Duration wait_max) : wait_max_(wait_max) {}
+  void set_wait_max(io::Duration wait_max) { wait_max_ = wait_max; }
   // Since when there has been no room for this one.
   bool is_over(io::Instant since, io::Instant now) const { return now - since >= wait_max_; }
   void add(uint64_t id, uint64_t bytes, io::Instant since, io::Instant now);

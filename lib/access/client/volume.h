@@ -75,6 +75,8 @@ class Volume : public BlockDevice, public Inventory {
   // open is sent again there. The arguments are as of open().
   virtual void follow(const member::View& member, std::shared_ptr<Servers> servers,
                       const VolumeOptions& options) = 0;
+  // Replaces VolumeOptions::room_wait, also for the writes that are waiting.
+  virtual void set_room_wait(io::Duration wait) = 0;
   // The owner gives the attachment back: that it is gone is nothing to warn of then.
   virtual void detaching() = 0;
   // The attachment is gone, although the last map of its cluster still shows it.

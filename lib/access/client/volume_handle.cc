@@ -19,6 +19,7 @@ void VolumeHandle::look_up(uint32_t object, VolumeId since, ObjectBlocks& into, 
 void VolumeHandle::list(uint32_t object, VolumeId since, ObjectList& into, Done done) {
   engine_->list(object, since, into, std::move(done));
 }
+void VolumeHandle::set_room_wait(io::Duration wait) { engine_->set_room_wait(wait); }
 void VolumeHandle::detaching() { engine_->detaching(); }
 void VolumeHandle::give_up() { engine_->give_up(); }
 void VolumeHandle::on_fenced(Callback<void()> fenced) { engine_->on_fenced(std::move(fenced)); }

@@ -48,6 +48,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   void follow(const member::View& member, std::shared_ptr<Servers> servers,
               const VolumeOptions& options) override;
   void close_meter(const VolumeHandle& handle);
+  void set_room_wait(io::Duration wait) override;
   void detaching() override { detaching_ = true; }
   VolumeCounters counters() const override;
   std::string waits_for() const override;

@@ -37,6 +37,9 @@ void VolumeImpl::wait_for_room(Piece& piece, const std::string& why) {
   start_waiting();
 }
 
+// The timer needs no change: it runs within RoomQueue::pause while a write waits.
+void VolumeImpl::set_room_wait(io::Duration wait) { room_.set_wait_max(wait); }
+
 // One that had no room has ended.
 void VolumeImpl::found_room() {
   room_.hurry(host_.clock.now());

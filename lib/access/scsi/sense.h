@@ -31,7 +31,7 @@ constexpr Sense invalid_field(uint16_t cdb_byte) { return {0x052400, cdb_byte}; 
 constexpr Sense power_on{0x062900}, was_reset{0x062903}, commands_cleared{0x062f00};
 constexpr Sense mode_changed{0x062a01}, capacity_changed{0x062a09};
 constexpr Sense reservations_preempted{0x062a03}, reservations_released{0x062a04};
-constexpr Sense registrations_preempted{0x062a05};
+constexpr Sense registrations_preempted{0x062a05}, low_on_space{0x063807};
 
 constexpr Sense write_protected{0x072700}, software_protected{0x072702}, no_space{0x072707};
 constexpr Sense copy_aborted{0x0a0000}, no_such_copy_target{0x0a0804};

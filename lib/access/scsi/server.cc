@@ -56,6 +56,7 @@ Server::Server(io::Host& host, const target::View& view, Nexus nexus, Callback<v
   size_bytes_ = exported.size_bytes;
   physical_block_bytes_ = exported.physical_block_bytes;
   read_only_ = exported.read_only;
+  is_low_on_space_ = exported.is_low_on_space;
 }
 
 const target::Group* Server::group() const {
@@ -123,6 +124,10 @@ void Server::dispatch(Job& job) {
     return fail(job, sense::invalid_field(1));
   if (const auto why = write_protection(); why && (flags & Operation::changes) != 0)
     return fail(job, *why);
+  // Not earlier, because a host discards the unit attentions that it finds when it logs in.
+  if (is_low_on_space_ && (flags & Operation::changes) != 0 &&
+      !std::exchange(was_warned_of_space_, true))
+    return fail(job, sense::low_on_space);
   if (job.operation->wants != nullptr) {
     const uint64_t wanted = job.operation->wants(cdb);
     if (wanted <= transfer_bytes_max) job.reply.wanted_bytes = static_cast<uint32_t>(wanted);
@@ -361,6 +366,8 @@ bool Server::view_changed() {
   if (std::exchange(read_only_, exported->read_only) != exported->read_only)
     attend(sense::mode_changed);
   name_ = exported->name;
+  is_low_on_space_ = exported->is_low_on_space;
+  if (!is_low_on_space_) was_warned_of_space_ = false;
   inside_call_ = true;
   for (const auto& job : jobs_) {
     if (!job->copy || !job->copy->other) continue;

@@ -125,6 +125,7 @@ class Server : public std::enable_shared_from_this<Server> {
   uint64_t size_bytes_ = 0;
   uint16_t physical_block_bytes_ = 0;
   bool read_only_ = false;
+  bool is_low_on_space_ = false, was_warned_of_space_ = false;
   std::vector<uint32_t> attentions_;  // their codes, each once, the oldest first
   std::vector<std::unique_ptr<Job>> jobs_;
   std::vector<uint32_t> spare_;  // indexes of those

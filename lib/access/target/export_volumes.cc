@@ -133,6 +133,17 @@ uint64_t ExportVolumes::size_of(VolumeId key) const {
   return place ? place->volume->size_bytes : row(key).size_bytes;
 }
 
+member::Member* ExportVolumes::member_of(VolumeId key) const {
+  const std::optional<Place> place = locate(key);
+  if (!place) return nullptr;
+  if (place->owner == &home_) return member_.get();
+  return visits_.ties().at(place->owner->self.cluster).member.get();
+}
+
+void ExportVolumes::set_room_wait(VolumeId key, io::Duration wait) {
+  if (client::Volume* const volume = volumes_.find(key)) volume->set_room_wait(wait);
+}
+
 void ExportVolumes::map_changed(const client::Owner& owner,
                                 const std::vector<map::Change>& changes) {
   events_.drop_lost();

@@ -45,6 +45,9 @@ class ExportVolumes {
   // As its owner has it, if that is known. Else as map::exported_volume.
   map::Volume row(VolumeId key) const;
   uint64_t size_of(VolumeId key) const;
+  // The member that has the volume, for this turn only. Null: it is not known.
+  member::Member* member_of(VolumeId key) const;
+  void set_room_wait(VolumeId key, io::Duration wait);  // of a volume that is open
 
   void describe(meter::Snapshot& snapshot) { volumes_.describe(snapshot); }
 

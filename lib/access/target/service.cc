@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "access/client/room_wait.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/planted.h"
 
@@ -81,9 +82,32 @@ void Service::follow() {
     else
       needed = std::max(needed, owned.since);
   }
+  follow_wait_tags();
   show();
   follow_portals();
   confirm(needed);
+}
+
+void Service::follow_wait_tags() {
+  std::set<VolumeId> tagged;
+  for (auto& [id, owned] : owned_) {
+    if (!owned.device) continue;
+    bool is_new = false;
+    if (volumes_.member_of(id) != nullptr) {  // else it is between two members
+      const std::string tag = volumes_.row(id).tags[client::export_wait_tag];
+      is_new = std::exchange(owned.wait_tag, tag) != tag;
+    }
+    if (!owned.wait_tag.empty()) tagged.insert(id);
+    if (!is_new) continue;
+    const auto wait = client::parse_room_wait(owned.wait_tag);
+    volumes_.set_room_wait(id, wait.ok() ? *wait : options_.room_wait);
+    if (!wait.ok() && !owned.wait_tag.empty())
+      host_.log.warning(
+          "a tag is invalid: set it with 'sp-target export --wait-for-room'",
+          {{"volume", id}, {"tag", client::export_wait_tag}, {"why", wait.error().message()}});
+  }
+  // Only SCSI has a warning for this.
+  if (options_.protocol == map::Protocol::iscsi) space_.watch(std::move(tagged));
 }
 
 void Service::confirm(uint64_t index) {
@@ -137,6 +161,7 @@ void Service::show() {
       const auto owned = owned_.find(exported.volume);
       if (owned == owned_.end() || cut_off_) continue;
       exported.device = owned->second.device;
+      exported.is_low_on_space = space_.is_low(exported.volume);
       if (member_->map().remote_exports.contains(exported.volume))
         exported.size_bytes = size_for_hosts(volumes_.size_of(exported.volume));
     }

@@ -19,6 +19,7 @@
 #include "access/target/portals.h"
 #include "access/target/secret_opener.h"
 #include "access/target/sources.h"
+#include "access/target/space_watch.h"
 #include "cluster/meter/snapshot.h"
 
 namespace sp::target {
@@ -51,11 +52,13 @@ class Service {
     uint32_t generation = 0;
     uint64_t since = 0;                      // index of the map
     std::shared_ptr<ExportedDevice> device;  // null until that is confirmed
+    std::string wait_tag{};                  // client::export_wait_tag, as last seen
   };
   struct Keeping;
 
   void map_changed(const std::vector<map::Change>& changes);
   void follow();
+  void follow_wait_tags();
   void drop_lost();
   void confirm(uint64_t index);
   void open(VolumeId id, Owned& owned);
@@ -74,6 +77,7 @@ class Service {
   member::Member* const member_;
   std::map<VolumeId, Owned> owned_;
   Sources sources_;
+  SpaceWatch space_{host_, volumes_, [this] { show(); }};
   SecretOpener secrets_{options_.member.key.node_keys};
   View view_;
   std::unique_ptr<Front> front_;

@@ -38,6 +38,7 @@ struct Exported {
   // old one has been answered: destroy each Access to that.
   std::shared_ptr<ExportedDevice> device;
   uint16_t physical_block_bytes = 4096;  // that hosts are told; or 512
+  bool is_low_on_space = false;          // hosts are to be warned (target/space_watch.h)
 };
 
 struct Portal {

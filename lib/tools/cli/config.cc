@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "access/client/room_wait.h"
 #include "platform/base/bytes.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
@@ -178,10 +179,7 @@ Result<NodeConfig> node_named(const Config& config, const std::string& host) {
 }
 
 Result<io::Duration> parse_room_wait(std::string_view text) {
-  if (text == "forever") return io::Duration::max();
-  SP_TRY(const std::chrono::microseconds wait, parse_duration(text));
-  constexpr std::chrono::hours longest(24 * 365 * 100);  // beyond it nanoseconds overflow
-  return wait < longest ? io::Duration(wait) : io::Duration::max();
+  return client::parse_room_wait(text);
 }
 
 Result<NodeConfig> own_node(const Config& config, uint16_t option) {

@@ -3,7 +3,9 @@
 
 #include <cstdio>
 
+#include "access/client/room_wait.h"
 #include "api/calls/targets.h"
+#include "api/calls/volumes.h"
 #include "api/target_words.h"
 #include "tools/cli/exit_code.h"
 #include "tools/exports/verbs.h"
@@ -81,11 +83,30 @@ api::ExportAccess access_of(const Values& v) {
   return {.volumes = v.volumes, .hosts = v.hosts, .all_hosts = v.all_hosts, .force = v.force};
 }
 
+// After the export, so that a refused one changes nothing.
+int set_room_wait(cli::Remote& remote, const Values& v) {
+  int code = cli::exit_done;
+  if (v.wait_for_room.empty()) return code;
+  const std::string value = v.wait_for_room == "default" ? "" : v.wait_for_room;
+  for (const std::string& volume : v.volumes) {
+    auto answer = remote.everywhere().send(
+        api::VolumeUpdate{.volume = volume, .tags = {{client::export_wait_tag, value}}});
+    if (!answer.ok())
+      code = remote.failed(
+          std::move(answer).error().with(volume + " is exported, but --wait-for-room is not set"));
+  }
+  return code;
+}
+
 }  // namespace
 
 Status check_export(const Values& v) {
   if (v.read_only && v.read_write)
     return Error(Code::invalid, "--read-only and --read-write exclude each other");
+  if (!v.wait_for_room.empty() && v.wait_for_room != "default" &&
+      !client::parse_room_wait(v.wait_for_room).ok())
+    return Error(Code::invalid,
+                 "--wait-for-room: give a duration such as 0 or 5s, 'forever' or 'default'");
   return v.to.empty() ? Status() : cli::checked(api::parse_service(v.to));
 }
 
@@ -103,7 +124,8 @@ int export_volumes(cli::Remote& remote, const Values& v) {
       warn(fmt::format("no host may use {} yet: export it again with --host or --all-hosts",
                        row["volume"].text_or_empty()));
   }
-  return judge(remote, *answer);
+  const int of_wait = set_room_wait(remote, v), of_export = judge(remote, *answer);
+  return of_wait != cli::exit_done ? of_wait : of_export;
 }
 
 int unexport(cli::Remote& remote, const Values& v) {

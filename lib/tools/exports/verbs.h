@@ -10,7 +10,7 @@
 namespace sp::targetctl {
 
 struct Values {
-  std::string group, protocol, address, name, volume, to, physical_block;
+  std::string group, protocol, address, name, volume, to, physical_block, wait_for_room;
   std::string user, secret_file, target_user, target_secret_file, recovery_key;
   std::vector<std::string> addresses, networks, networks_removed, volumes, hosts;
   std::optional<uint64_t> node, instance;

@@ -95,6 +95,19 @@ TEST_CASE("a new size is told once, not by INQUIRY, and is not lost with a task 
   CHECK_EQ(host.data("03 00 0000 ff"), tight("70 00 00 00000000 0a 00000000 0000 00 000000"));
 }
 
+TEST_CASE("each session is warned once, at a write, each time that space gets low") {
+  Shelf shelf;
+  Initiator host(shelf);
+  for (const bool is_low : {true, false, true}) {
+    shelf.exported(1).is_low_on_space = is_low;
+    REQUIRE(host.unit->view_changed());
+    CHECK_EQ(host.how("00"), "good");
+    CHECK_EQ(host.write(0, blocks_of(1, 1)), std::string(is_low ? "06/38/07" : "good"));
+    REQUIRE(host.unit->view_changed());
+    CHECK_EQ(host.write(0, blocks_of(1, 1)), "good");
+  }
+}
+
 TEST_CASE("another physical block is told once, and leaves the limits as they are") {
   Shelf shelf;
   Initiator host(shelf);
