@@ -100,7 +100,7 @@ _sp_offer() {
       MEMBER) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-system leave)" -- "$word") ;;
       SNAPSHOT) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-snap '')" -- "$word") ;;
       TARGET) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-target "${previous#--}s")" -- "$word") ;;
-      PATH | DEVICE | FILE) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
+      PATH | DEVICE | FILE | SOURCE) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
     esac
     return
   fi

@@ -280,7 +280,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-volume deleted") printf '%s\n' --help ;;
     "sp-volume undelete") printf '%s\n' '--as=NAME' --help --merge ;;
     "sp-volume export") printf '%s\n' --help '--map=PATH' --overwrite --skip-damaged ;;
-    "sp-volume import") printf '%s\n' --help --raw '--size=SIZE' '--template=NAME' ;;
+    "sp-volume import") printf '%s\n' '--allow-file=PATH' '--from=SOURCE' --help '--image-size=SIZE' --raw '--size=SIZE' '--source-format=raw|qcow2|vmdk|vhdx|vpc|vdi|luks|qcow|qed|parallels|dmg|bochs|cloop' '--source-secret=FILE' '--template=NAME' ;;
     "sp-volume sparsify") printf '%s\n' --help ;;
   esac
 }
@@ -396,7 +396,7 @@ _sp_offer() {
       MEMBER) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-system leave)" -- "$word") ;;
       SNAPSHOT) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-snap '')" -- "$word") ;;
       TARGET) mapfile -t COMPREPLY < <(compgen -W "$(_sp_names sp-target "${previous#--}s")" -- "$word") ;;
-      PATH | DEVICE | FILE) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
+      PATH | DEVICE | FILE | SOURCE) mapfile -t COMPREPLY < <(compgen -f -- "$word") ;;
     esac
     return
   fi

@@ -56,7 +56,7 @@ for format in qcow2 vmdk vdi; do
   qemu-img convert -f raw -O $format raw "./-a, b.$format"
   gives raw import "--from=-a, b.$format" --source-format $format
   head -c 3M "./-a, b.$format" >short
-  refused 8 'copy.* again' from short $format
+  refused 9 'copy.* again' from short $format
 done
 qemu-img convert -f raw -O vmdk -o subformat=streamOptimized raw ova.vmdk
 gives raw from ova.vmdk vmdk
@@ -89,8 +89,8 @@ gives raw from images/split qcow2 --allow-file data
 qemu-img convert -f raw -O vmdk -o subformat=monolithicFlat raw images/esx.vmdk
 gives raw from images/esx.vmdk vmdk --allow-file images/esx-flat.vmdk
 truncate -s 1M images/esx-flat.vmdk data
-refused 8 'has only' from images/esx.vmdk vmdk --allow-file images
-refused 8 'has only' from images/split qcow2 --allow-file data
+refused 9 'has only' from images/esx.vmdk vmdk --allow-file images
+refused 9 'has only' from images/split qcow2 --allow-file data
 ln -sf ../raw images/esx-flat.vmdk
 refused 5 extent from images/esx.vmdk vmdk --allow-file images
 
@@ -157,7 +157,7 @@ echo "a tenant"
 sp-tenant create acme --prefix acme- --max-size 12M --nodes 1 >/dev/null
 sp-token create acme --role volumes --tenant acme --output token >/dev/null
 as_tenant() { SP_TOKEN_FILE=$dir/token "$@"; }
-refused 7 acme- as_tenant from raw raw
+refused 8 acme- as_tenant from raw raw
 volume=acme-a refused 1 quota as_tenant from raw raw --size 16M
 CHANGE='echo again 1<>busy' PATH=$dir/changing:$PATH volume=acme-a refused 1 differs as_tenant from busy raw
 volume=acme-a gives raw as_tenant from ova.vmdk vmdk

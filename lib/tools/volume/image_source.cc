@@ -111,8 +111,10 @@ Status ImageSource::check_allowed(const std::string& file, const char* role) con
 
 Status ImageSource::check_named_files(const api::Value& info) const {
   const api::Value& details = info["format-specific"]["data"];
-  if (const std::string* const file = details["data-file"].text())
+  if (const std::string* const file = details["data-file"].text()) {
     SP_CHECK(check_allowed(*file, "data file"));
+    SP_CHECK(check_file_has(*file, static_cast<uint64_t>(*info["virtual-size"].integer())));
+  }
   for (const api::Value& extent : details["extents"].elements()) {
     const std::string file = extent["filename"].text_or_empty();
     if (file != info["filename"].text_or_empty()) SP_CHECK(check_allowed(file, "extent"));
