@@ -4,7 +4,7 @@ target_link_libraries(attach_tool PRIVATE sp_attach)
 
 # sp_system(NAME SCRIPT argument...): each has ports of its own, as several run at the same time; all below 28800, which the cluster of upgrade_test.sh has, and
 # so below 32768, where those of clients begin.
-set(port 6160)
+set(port 5140)
 function(sp_system name script)
   sp_require_files(sp_system ${CMAKE_CURRENT_SOURCE_DIR} ${script}.sh)
   set_property(DIRECTORY APPEND PROPERTY SP_SCRIPTS ${script}.sh)
