@@ -11,6 +11,7 @@
 #include "platform/base/units.h"
 #include "tools/admin/key_verbs.h"
 #include "tools/admin/network_verbs.h"
+#include "tools/admin/node_list.h"
 #include "tools/admin/planned_verbs.h"
 #include "tools/cli/remote.h"
 
@@ -64,7 +65,7 @@ int main(int argc, char** argv) {
   cli::NetworkValues networks;
   cli::KeyValues keys;
   options.verb("list", "List all nodes, including removed nodes.").run([&] {
-    return remote.list("SpNodesList", cli::columns::nodes);
+    return cli::list_nodes(remote);
   });
   auto& adding = options.verb("add", "Add a new node, or a node that was removed, to the cluster.");
   adding.argument("NODE", v.node, "Number of the node.")

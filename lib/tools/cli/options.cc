@@ -13,6 +13,7 @@
 #include "tools/cli/nearest_word.h"
 #include "tools/cli/text_file.h"
 #include "tools/cli/unknown_words.h"
+#include "tools/cli/version_text.h"
 
 namespace sp::cli {
 
@@ -90,8 +91,9 @@ struct Options::Tree {
 Options::Options(std::string program, const std::string& summary)
     : tree_(std::make_shared<Tree>(summary, program)) {
   tree_->app.set_help_flag("-h,--help", "Print this help and exit.");
-  tree_->app.set_version_flag("--version", fmt::format("{} {}", tree_->program, SP_VERSION),
-                              "Print the version and exit.");
+  tree_->app.set_version_flag(
+      "--version", [name = tree_->program] { return version_text(name); },
+      "Print the version and exit.");
   tree_->app.fallthrough();
   tree_->app.get_formatter()->column_width(34);
   tree_->levels.emplace_back().app = &tree_->app;
