@@ -28,7 +28,8 @@ Health and monitoring:
   bench       Measure the speed of a volume.
 
 Nodes and disks:
-  setup       Create a cluster on new servers.
+  setup       Create, extend and upgrade a cluster, or write a bug report.
+  setup-plan  Print the decisions of sp-setup.
   node        List, add and remove nodes, and plan their maintenance.
   system      Join several clusters into one system with one management.
   disk        List, drain, eject and forget the disks of the cluster.
@@ -169,7 +170,11 @@ open_page() { # topic
 
 case ${1---help} in
   -h | --help) usage ;;
-  --version) run_command status --version | sed 's/^sp-status/sp/' ;;
+  --version)
+    build=''
+    if [ -t 1 ] && [ -r "$here/../share/sp/build" ]; then build=" (build $(<"$here/../share/sp/build"))"; fi
+    run_command status --version | sed "s/^sp-status/sp/; s/\$/$build/"
+    ;;
   --commands) commands ;;
   --topics) topics ;;
   -*) fail 2 "unknown option '$1'$(printf '%s\n' --help --version --commands --topics | did_you_mean "$1"): the options of a command come after its name"$'\n'"Try: sp --help" ;;

@@ -1,2 +1,2 @@
 # Completion of sp-setup for bash.
-complete -o default -W '--direct --dry-run --encrypt --hardened --help --json --recovery-key --version' sp-setup
+complete -o default -W '--add --add-host --allow-pause --direct --drivers --dry-run --encrypt --fault-set --group --hardened --help --json --recovery-key --report --restart --skip --timeout --upgrade --version' sp-setup

@@ -152,6 +152,12 @@ _sp_options() { # command, verb: its options, one a line
     "sp-security encrypt-data") printf '%s\n' --help ;;
     "sp-security cipher") printf '%s\n' --help ;;
     "sp-serve ") printf '%s\n' '--config=PATH' --help '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
+    "sp-setup-plan ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
+    "sp-setup-plan new") printf '%s\n' --help ;;
+    "sp-setup-plan add") printf '%s\n' '--group=GROUP' --help ;;
+    "sp-setup-plan order") printf '%s\n' --help '--maintenance=TEXT' ;;
+    "sp-setup-plan back") printf '%s\n' --help '--since=N' ;;
+    "sp-setup-plan level") printf '%s\n' --help ;;
     "sp-share ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-share list") printf '%s\n' --help ;;
     "sp-share create") printf '%s\n' '--address=ADDRESS' --any-port '--client=NET' '--erase=VOLUME' '--file-system=xfs|ext4' --force --help --no-root-squash --no-wait --read-only --trust-content '--volume=VOLUME' ;;
@@ -304,6 +310,7 @@ _sp_verbs() { # command: its verbs
     sp-replicate) echo key site run status list verify fetch expire serve authorized-keys receive ;;
     sp-scrub) echo start pause continue status ;;
     sp-security) echo status check settings require allow encrypt-data cipher ;;
+    sp-setup-plan) echo new add order back level ;;
     sp-share) echo list create update move delete ;;
     sp-snap) echo create list space show delete deleted undelete rename tag keep rollback clone diff send receive verify ;;
     sp-stat) echo print targets ;;
@@ -434,4 +441,4 @@ _sp_front() { # sp, the part of the word that readline replaces, the word before
 }
 
 complete -F _sp_front sp
-complete -F _sp_complete sp-api-proxy sp-attach sp-audit sp-balance sp-beacon sp-bench sp-block sp-cert sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-encrypt sp-grant sp-host sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-security sp-serve sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-system sp-target sp-template sp-tenant sp-token sp-top sp-usage sp-vcctl sp-volume
+complete -F _sp_complete sp-api-proxy sp-attach sp-audit sp-balance sp-beacon sp-bench sp-block sp-cert sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-encrypt sp-grant sp-host sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-security sp-serve sp-setup-plan sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-system sp-target sp-template sp-tenant sp-token sp-top sp-usage sp-vcctl sp-volume

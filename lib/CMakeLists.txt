@@ -46,6 +46,7 @@ set_target_properties(sp_library PROPERTIES OUTPUT_NAME sp-${PROJECT_VERSION} LI
 target_include_directories(sp_library INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(sp_library INTERFACE fmt)
 target_link_options(sp_library PRIVATE -Wl,-Bsymbolic-functions)
+add_custom_command(TARGET sp_library POST_BUILD COMMAND ${CMAKE_SOURCE_DIR}/packaging/build-name.sh ${CMAKE_BINARY_DIR}/share/sp/build VERBATIM)
 # The run-time library of a sanitizer comes with each program.
 if(NOT SP_SANITIZE)
   target_link_options(sp_library PRIVATE -Wl,--no-undefined)
@@ -116,6 +117,7 @@ sp_module(tools/cli USES volumecare client os)
 sp_module(tools/volume USES cli disk stream attach)
 sp_module(tools/admin USES cli audit)
 sp_module(tools/plan USES cli disk)
+sp_module(tools/setup USES cli)
 sp_module(tools/drive USES cli health nvme)
 sp_module(tools/grant USES cli nvme LIBRARIES Threads::Threads)
 sp_module(tools/exports USES cli iscsi nvmf)
@@ -148,7 +150,7 @@ endfunction()
 # These go through lists of all volumes or objects.
 sp_optimise_less(-O1 api audit planning requests system jobs moves status calls service http volumecare extract)
 # These wait for the control API, or for the modules below them, most of the time.
-sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan drive grant exports offline encryption vcctl replicate dr check stats usage compat https)
+sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan setup drive grant exports offline encryption vcctl replicate dr check stats usage compat https)
 
 # packaging/pgo.sh sets this. Code that the training does not reach is optimised as usual.
 set(SP_PGO "" CACHE STRING "profile-guided optimisation of the data path with g++: generate or use")

@@ -40,6 +40,8 @@ done
 install -m 755 cmd/sp.sh "$root/sbin/sp"
 install -m 644 completions/sp.bash "$root/share/bash-completion/completions/sp"
 install -m 755 cmd/sp-setup.sh "$root/sbin/sp-setup"
+install -D -m 644 -t "$root/share/sp/setup" lib/tools/setup/*.sh
+packaging/build-name.sh "$root/share/sp/build"
 install -m 644 completions/sp-setup.bash "$root/share/bash-completion/completions/sp-setup"
 install -m 755 cmd/sp-confine.sh "$root/sbin/sp-confine"
 install -m 644 completions/sp-confine.bash "$root/share/bash-completion/completions/sp-confine"
@@ -49,7 +51,7 @@ if [ "${PREFIX:-/usr}" != /usr ]; then
   for unit in packaging/systemd/*.service; do
     sed -i "s#/usr/sbin/sp-#$PREFIX/sbin/sp-#g" "$root/lib/systemd/system/${unit##*/}"
   done
-  sed -i "s#/usr/sbin/sp-#$PREFIX/sbin/sp-#g" "$root/share/sp/sshd-sp-repl.conf" "$root/sbin/sp-setup"
+  sed -i "s#/usr/sbin/sp-#$PREFIX/sbin/sp-#g" "$root/share/sp/sshd-sp-repl.conf" "$root/share/sp/setup/create.sh"
 fi
 cp -r packaging/monitoring/. lib/mgmt/web "$root/share/sp/"
 install -d "$root/share/doc/sp"

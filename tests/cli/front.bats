@@ -83,6 +83,6 @@ install_alone() {
   run bash -c "for file in sp sp-watch sp-setup; do source '$SP_SOURCE'/completions/\$file.bash; done
     ask() { COMP_LINE=\$* COMP_WORDS=(\"\$@\") COMP_CWORD=\$((\$# - 1)); _sp_front sp \"\${*: -1}\"; echo \"\${COMPREPLY[*]}\"; }
     ask sp vol; ask sp volume cr; ask sp volume create x --templ; ask sp status --format t; ask sp help recov
-    ask sp watch en; ask sp setup --dr; ask sp frobnicate ''; echo end"
+    ask sp watch en; ask sp setup --dry; ask sp frobnicate ''; echo end"
   assert_output "$(printf 'volume\ncreate\n--template\ntable tsv\nrecovery\nenable\n--dry-run\n\nend')"
 }

@@ -10,10 +10,11 @@ trap 'rm -rf "$dir"' EXIT
 
 mkdir -p "$dir/share/bin" "$dir/share/lib/sp"
 for library in "$build"/lib/sp/libsp-*.so; do strip -o "$dir/share/lib/sp/${library##*/}" "$library"; done
-for program in attach beacon block disk disk-init disk-read disk-scan drive mgmt placement serve status template volume; do
+for program in attach beacon block disk disk-init disk-read disk-scan drive mgmt placement serve setup-plan status template volume; do
   strip -o "$dir/share/bin/sp-$program" "$build/bin/sp-$program"
 done
 cp "$here/../../cmd/sp-setup.sh" "$dir/share/bin/sp-setup"
+install -D -t "$dir/share/share/sp/setup" "$here"/../../lib/tools/setup/*.sh
 
 machine=(-device 'intel-iommu,intremap=on,caching-mode=on') drives=0
 add_drive() { # serial, size, sector bytes, [table of sfdisk]

@@ -5,7 +5,8 @@
 #   apt-get    checks its options, and that the package is the file of sp, or one that sp-watch asks for
 #   ssh, scp   act on this computer, as the node of that name. Only delta has its own /etc/sp
 #   systemctl  checks that sp ships the units, and starts or restarts the processes of the node
-#   sp-setup   checks its options with the real program. local-cluster.sh creates the cluster (the real one: install_test.sh)
+#   sp-setup   checks its options with the real program. local-cluster.sh creates the cluster (the real one: install_test.sh).
+#              For --add and --upgrade, the real sp-setup-plan decides (the real ones: life_test.sh)
 #   sp-watch   checks its verb and options with the real program (the real one: watch_test.sh)
 #   sp-attach  serves a socket. mkfs.ext4 writes a real file system through it, and mount checks that file system
 #   sp-node raise-level  is real, but a new cluster has the newest level, and must say that it has this level already
@@ -31,9 +32,7 @@ awk -v to="$dir/blocks/" '
 
 localize() {
   sed -E 's,/etc/sp,${SP_CONFIG%/*},g; s,/dev/(disk/by-id/)?nvme,$dir/drives/nvme,g; s,/(backup|srv|dev/storpool)/,$dir&,g
-    s/10\.0\.0\./127.0.0./g; s/:4700/:$port/; s/--size 10G/--size 16M/; s/--timeout [0-9]+h/--timeout 60s/
-    s,^\[node\.4\]$,&\nbeacon_port = $port\nstate_dir = "$kept/state4"\nblock_dir = "$dir/dev-node4",
-    s,^\[node\.4\.server\.1\]$,&\nport = $((port + 11)),' "$1"
+    s/10\.0\.0\./127.0.0./g; s/--size 10G/--size 16M/; s/--timeout [0-9]+h/--timeout 60s/' "$1"
 }
 
 run_block() { # the section of the next block
@@ -68,13 +67,8 @@ ssh() (
 )
 
 scp() {
-  [ "$1" != -p ] || shift
-  case $2 in
-    *:) cp "$1" "$dir/home${node_of[${2%:}]}/" ;;
-    "beta:$kept/" | "gamma:$kept/") cmp "$1" "$SP_CONFIG" ;;
-    "delta:$kept/") sed "/_file = /s,$kept,$dir/etc4," "$1" >"$dir/etc4/${1##*/}" ;;
-    *) fail "scp to $2 has no stand-in" ;;
-  esac
+  [[ $2 == *: ]] || fail "scp to $2 has no stand-in"
+  cp "$1" "$dir/home${node_of[${2%:}]}/"
 }
 
 systemctl() {
@@ -97,10 +91,42 @@ systemctl() {
   done
 }
 
+add_delta() { # address, drive
+  local medium
+  medium=$(sp-disk show 101 --json | jq -r 'if .ssd then "ssd" else "hdd" end')
+  printf 'node delta %s 2\ndrive %s %s 1 %s\n' "$1" "$2" "$2" "$medium" >"$dir/facts"
+  sp-setup-plan add "$dir/facts" "$dir/planned.toml" | grep -x 'group all 401'
+  sed "s,^\[node\.4\]\$,&\nbeacon_port = $port\nstate_dir = '$kept/state4'\nblock_dir = '$dir/dev-node4',
+    s,^\[node\.4\.server\.1\]\$,&\nport = $((port + 11))," "$dir/planned.toml" >"$SP_CONFIG"
+  mkdir "$dir/etc4" "$kept/state4"
+  sed "/_file = /s,$kept,$dir/etc4," "$SP_CONFIG" >"$dir/etc4/sp.toml"
+  sp-node add 4 delta "$1:$port" --no-vote
+  sp-node invite 4 --roles all | ssh delta sp-node join -
+  sp-token create node-4 --role admin --output "$dir/etc4/token"
+  ssh delta "sp-encrypt new-secret; sp-disk-init --id 401 --encrypt $2; systemctl start sp-beacon sp-serve@1 sp-stat"
+  wait_for 'is_up 401'
+  sp-placement add all 401
+}
+upgrade_beta() { # package
+  sp-setup-plan order | grep '^node 2 '
+  wait_for 'sp-node maintenance 2 --for 1h 2>&1'
+  ssh beta "apt-get install -y ./../home1/$1"
+  cluster stop 2 --only serve
+  wait_for '! sp-setup-plan back 2 2>&1'
+  ssh beta "systemctl restart sp-serve@1; systemctl try-restart sp-beacon sp-mgmt sp-block sp-stat"
+  wait_for 'sp-setup-plan back 2 2>&1'
+  sp-node maintenance 2 --end
+  sp-node list --format=tsv | cut -f1,9 | grep -Fx "2"$'\t'"$(sp-serve --version | cut -d' ' -f2)"
+}
+
 # Both scripts refuse an unknown option before they reach --help.
 sp-watch() { [[ $("$root/cmd/sp-watch.sh" "$@" --help) == *$'\n'"  $1  "* ]] || fail "sp-watch refuses: $*"; }
 sp-setup() {
   "$root/cmd/sp-setup.sh" "$@" --help >/dev/null
+  case $1 in
+    --add) add_delta "${2%,*}" "${2#*,}"; return ;;
+    --upgrade) upgrade_beta "$2"; return ;;
+  esac
   [[ $* =~ ^--hardened\ --encrypt\ --recovery-key\ ([^ ]+)\ [a-z]+(\ [0-9.]+,[^ ,]+){3}$ ]] || fail "sp-setup $* has no stand-in"
   local key=${BASH_REMATCH[1]}
   cluster up --nodes 3 --disks 1 --size 128M --encrypt
@@ -185,30 +211,23 @@ sp-state show "$dir/backup/state" >/dev/null
 sp-disk eject 201 >/dev/null
 wait_for '! is_up 201'
 rm "$kept/disks/201"
-truncate -s 128M "$dir"/drives/nvme-{NEW,DELTA}
+truncate -s 128M "$dir"/drives/nvme{-NEW,1n1}
 sed -i "s,$kept/disks/201,$dir/drives/nvme-NEW," "$SP_CONFIG"
 run_block 'Replace a disk'
 is_up 201
 cp "$dir/drives/nvme-NEW" "$dir/copy"
 sp-disk-read --recovery-key recovery.key web1 "$dir/copy" | cmp - "$dir/tuesday"
 
-mkdir "$kept/state4"
 sp-volume create wide --size 256M --template default >/dev/null # web1 has too few objects to be on every disk
 run_block Grow
 cmp sp_1_amd64.deb "$dir/installed4"
-run_block Grow
-wait_for 'is_up 401'
-run_block Grow
 wait_for '[[ $(sp-volume info wide --format=tsv | cut -f2) == *401* ]]'
 wait_for 'sp-security check >"$dir/open.log"'
 
 echo new >sp_1_amd64.deb
-wait_for 'sp-node check-stop 2 >"$dir/stop.log" 2>&1'
-run_block Upgrade
-cmp sp_1_amd64.deb "$dir/installed2"
-printed 'may be stopped'
 cat "$kept"/run/*2.pid >"$dir/pids"
 run_block Upgrade
+cmp sp_1_amd64.deb "$dir/installed2"
 ! grep -xFf "$dir/pids" "$kept"/run/*2.pid || fail "a service of beta was not restarted"
 run_block Upgrade
 

@@ -3,6 +3,7 @@
 # bridge. Wants $root, $dir, and to be root; `remove_network` ends whatever is in the namespaces, and removes them.
 : "${root:?}" "${dir:?}"
 net=sp-$$- # of the namespaces NET1 to NET4 and NETswitch
+network_nodes=(1 2 3 4)
 
 # Not by `ip netns exec`: that makes a mount namespace, which would hold other tests' file systems.
 at() { nsenter --net="/run/netns/$net$1" "${@:2}"; }
@@ -14,7 +15,7 @@ make_network() {
   ip netns add "${net}switch"
   at switch ip link add name bridge type bridge
   at switch ip link set bridge up
-  for node in 1 2 3 4; do
+  for node in "${network_nodes[@]}"; do
     ip netns add "$net$node"
     ip link add name port netns "$net$node" address "$(mac "$node")" type veth peer name "node$node" netns "${net}switch"
     at switch ip link set "node$node" master bridge up
@@ -22,11 +23,11 @@ make_network() {
     at "$node" ip addr add "10.99.0.$node/24" dev port
     at "$node" ip link set port up
   done
-  for node in 1 2 3 4; do for other in 1 2 3 4; do [ "$node" = "$other" ] || open_way "$node" "$other"; done; done
+  for node in "${network_nodes[@]}"; do for other in "${network_nodes[@]}"; do [ "$node" = "$other" ] || open_way "$node" "$other"; done; done
 }
 remove_network() {
   local name
-  for name in 1 2 3 4 switch; do
+  for name in "${network_nodes[@]}" switch; do
     ip netns pids "$net$name" 2>/dev/null | xargs -r kill -9 2>/dev/null
     ip netns del "$net$name" 2>/dev/null
   done

@@ -1,0 +1,117 @@
+// sp-setup-plan: the decisions of sp-setup, as lines for a shell. It changes no cluster.
+//   sp-setup-plan new NAME ID FACTS OUTPUT | add FACTS OUTPUT | order | back NUMBER | level
+// Exit codes: sp(7).
+#include <fmt/format.h>
+
+#include "platform/base/units.h"
+#include "platform/base/versions.h"
+#include "platform/os/os_linux.h"
+#include "tools/cli/remote.h"
+#include "tools/cli/text_file.h"
+#include "tools/setup/layout.h"
+#include "tools/setup/rolling.h"
+
+using namespace sp;
+
+namespace {
+
+struct Values {
+  std::string name, id, facts, output, maintenance, computer;
+  std::vector<std::string> groups;
+  std::optional<uint64_t> since_s;
+};
+
+Result<setup::ConfigText> read_config(const cli::Remote& remote) {
+  const std::string path = cli::config_path(remote.cluster_options().config);
+  SP_TRY(std::string text, cli::read_text(path, cli::Secrecy::open));
+  return setup::ConfigText::parse(std::move(text), path);
+}
+
+Result<std::vector<setup::Computer>> read_facts(const Values& v) {
+  SP_TRY(const std::string text, cli::read_text(v.facts, cli::Secrecy::open));
+  return setup::parse_facts(text);
+}
+
+Status print_layout(const Result<setup::Layout>& layout, const Values& v) {
+  if (!layout.ok()) return layout.error();
+  SP_CHECK(os::write_small_file(v.output, layout->file.text()));
+  fmt::print("{}", setup::layout_text(*layout));
+  return {};
+}
+
+Status print_new(cli::Remote& remote, const Values& v) {
+  SP_TRY(const auto computers, read_facts(v));
+  auto file = read_config(remote);
+  if (!file.ok() && file.error().code() == Code::not_found)
+    file = setup::ConfigText::of_new_cluster(v.name, v.id);
+  else if (!file.ok() || file->config().cluster_name != v.name)
+    return Error(Code::refused,
+                 "this host has the sp.toml of another cluster; nothing was changed");
+  return print_layout(setup::plan_cluster(*file, computers), v);
+}
+
+Status print_growth(cli::Remote& remote, const Values& v) {
+  for (const std::string& group : v.groups)
+    SP_CHECK(cli::checked_name(api::NameKind::placement_group, group));
+  SP_TRY(const auto computers, read_facts(v));
+  SP_TRY(const auto file, read_config(remote));
+  SP_TRY(const auto view, setup::view_cluster(remote));
+  return print_layout(setup::plan_growth(file, computers, view, v.groups), v);
+}
+
+Status print_order(cli::Remote& remote, const Values& v) {
+  SP_TRY(const auto view, setup::view_cluster(remote));
+  SP_TRY(const auto turns, setup::restart_order(view, v.maintenance));
+  for (const setup::Turn& turn : turns)
+    fmt::print("{} {} {} {}\n", turn.is_host ? "host" : "node", turn.id, turn.name, turn.address);
+  return {};
+}
+
+Status check_back(cli::Remote& remote, const Values& v) {
+  SP_TRY(const uint64_t id, parse_number(v.computer, UINT16_MAX));
+  SP_TRY(const auto view, setup::view_cluster(remote));
+  return setup::check_is_back(view, static_cast<NodeId>(id),
+                              static_cast<int64_t>(v.since_s.value_or(0)));
+}
+
+Status print_levels(cli::Remote& remote, const Values&) {
+  SP_TRY(const auto view, setup::view_cluster(remote));
+  fmt::print("{} {}\n", view.summary.cluster.feature_level, Versions().feature_level_newest);
+  return {};
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  Values v;
+  cli::Options options("sp-setup-plan", "Print the decisions of sp-setup.");
+  cli::Remote remote(options, cli::Remote::Reach::own_cluster);
+  options.check([&]() -> Status {
+    if (remote.output.format != cli::Format::json) return {};
+    return Error(Code::invalid, "this command prints only lines of words");
+  });
+  const auto verb = [&](const char* name, const char* help, auto work) -> cli::Options& {
+    return options.verb(name, help).run([&remote, &v, work] {
+      const Status status = work(remote, v);
+      return status.ok() ? 0 : remote.failed(status.error());
+    });
+  };
+  const auto add_files = [&](cli::Options& planning) {
+    planning.argument("FACTS", v.facts, "File that describes the nodes and their drives.")
+        .argument("OUTPUT", v.output, "File that gets the resulting sp.toml.");
+  };
+  add_files(verb("new", "Print the layout of a new cluster.", print_new)
+                .argument("NAME", v.name, "Name of the cluster.")
+                .argument("ID", v.id, "Id of the cluster, unless sp.toml exists."));
+  add_files(verb("add", "Print the layout of further nodes and drives.", print_growth)
+                .list("--group", "GROUP", v.groups,
+                      "Placement group of the new disks. May be repeated."));
+  verb("order", "List the nodes and hosts in the order of an upgrade.", print_order)
+      .text("--maintenance", "TEXT", v.maintenance,
+            "Begin with the node in this maintenance, and fail during any other.");
+  verb("back", "Check that a node or host is back after a restart.", check_back)
+      .argument("NUMBER", v.computer, "Number of the node or host.")
+      .number("--since", 0, INT64_MAX, v.since_s, "Time of the restart, in seconds since 1970.");
+  verb("level", "Print the feature level, and the highest one of this release.", print_levels);
+  return options.execute(argc, argv);
+}

@@ -1,0 +1,41 @@
+// ConfigText: sp.toml as text that only grows, so that its comments and its layout stay. A plain
+// value. After each change that succeeds, config() is what text() means.
+#pragma once
+#include "tools/cli/config.h"
+
+namespace sp::setup {
+
+// A comment in sp.toml. It lets a repeated command decide as the first one did, and it keeps the
+// number of a disk reserved after the cluster has forgotten that disk.
+struct DiskNote {
+  DiskId id = 0;
+  NodeId node = 0;
+  std::string path;
+  std::vector<std::string> groups;
+};
+
+class ConfigText {
+ public:
+  static Result<ConfigText> parse(std::string text, const std::string& path);
+  static ConfigText of_new_cluster(const std::string& name, const std::string& id);
+
+  const std::string& text() const { return text_; }
+  const cli::Config& config() const { return config_; }
+  std::vector<DiskNote> disk_notes() const;  // the oldest first
+
+  // Code::invalid if the result is no valid configuration.
+  Status add_node(const cli::NodeConfig& node);
+  Status add_disks(NodeId node, uint8_t server, const std::vector<std::string>& paths);
+  void add_note(const DiskNote& note);
+  void add_comment(const std::string& comment);
+
+ private:
+  void append(const std::string& lines);
+  Status append_section(const std::string& lines);
+  bool insert_after(const std::string& anchor, const std::string& more, const cli::Config& wanted);
+
+  std::string text_;
+  cli::Config config_;
+};
+
+}  // namespace sp::setup

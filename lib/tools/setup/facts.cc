@@ -1,0 +1,73 @@
+#include "tools/setup/facts.h"
+
+#include <fmt/format.h>
+
+#include <sstream>
+
+#include "platform/base/units.h"
+
+namespace sp::setup {
+
+namespace {
+
+constexpr uint64_t drive_parts_max = 99;
+
+Status add_fact(const std::vector<std::string>& words, std::vector<Computer>& computers) {
+  if (words[0] == "node" && (words.size() == 4 || words.size() == 5)) {
+    SP_TRY(const uint64_t cores, parse_number(words[3], UINT32_MAX));
+    if (words[2].empty() || words[2][0] == '+') return Error(Code::invalid, "it has no address");
+    computers.push_back({words[1],
+                         split_at('+', words[2]),
+                         static_cast<uint32_t>(cores),
+                         words.size() == 5 ? words[4] : "",
+                         {}});
+    return {};
+  }
+  if (words[0] != "drive" || words.size() != 5 || words[2].empty() || computers.empty())
+    return Error(Code::invalid, "it is neither a node nor a drive of one. See sp-setup-plan(8)");
+  SP_TRY(const uint64_t parts, parse_number(words[3], drive_parts_max));
+  if (parts == 0) return Error(Code::invalid, "a drive has at least one part");
+  const std::string& medium = words[4];
+  if (medium != "hdd" && medium != "ssd" && medium != "nvme")
+    return Error(Code::invalid, "the medium must be hdd, ssd or nvme");
+  computers.back().drives.push_back({words[1], words[2], static_cast<uint32_t>(parts),
+                                     medium == "hdd"   ? Medium::hdd
+                                     : medium == "ssd" ? Medium::ssd
+                                                       : Medium::nvme});
+  return {};
+}
+
+}  // namespace
+
+std::vector<std::string> Drive::disk_paths() const {
+  if (part_count == 1) return {path};
+  const bool ends_in_digit = path.back() >= '0' && path.back() <= '9';
+  const char* const joint = path.starts_with("nvme:")        ? "/"
+                            : path.starts_with("/dev/disk/") ? "-part"
+                            : ends_in_digit                  ? "p"
+                                                             : "";
+  std::vector<std::string> paths;
+  for (uint32_t part = 1; part <= part_count; ++part)
+    paths.push_back(fmt::format("{}{}{}", path, joint, part));
+  return paths;
+}
+
+Result<std::vector<Computer>> parse_facts(const std::string& text) {
+  std::vector<Computer> computers;
+  for (const std::string& line : split_at('\n', text)) {
+    if (line.empty()) continue;
+    if (Status added = add_fact(split_at(' ', line), computers); !added.ok())
+      return std::move(added).error().with(fmt::format("the line '{}'", line));
+  }
+  if (computers.empty()) return Error(Code::invalid, "the facts name no node");
+  return computers;
+}
+
+std::vector<std::string> split_at(char separator, const std::string& text) {
+  std::vector<std::string> parts;
+  std::istringstream in(text);
+  for (std::string part; std::getline(in, part, separator);) parts.push_back(part);
+  return parts;
+}
+
+}  // namespace sp::setup

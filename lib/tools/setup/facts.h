@@ -1,0 +1,37 @@
+// What sp-setup has found on the computers of its command line. Plain values. sp-setup-plan(8)
+// describes their text.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "platform/base/result.h"
+
+namespace sp::setup {
+
+enum class Medium : uint8_t { hdd, ssd, nvme };
+
+struct Drive {
+  std::string given_path;  // as on the command line
+  std::string path;        // the same after a reboot
+  uint32_t part_count = 1;
+  Medium medium = Medium::ssd;
+
+  std::vector<std::string> disk_paths() const;  // one for each part
+};
+
+struct Computer {
+  std::string name;
+  std::vector<std::string> addresses;  // by network; the first is never empty
+  uint32_t core_count = 1;
+  std::string fault_set;
+  std::vector<Drive> drives;
+};
+
+// Code::invalid names the line.
+Result<std::vector<Computer>> parse_facts(const std::string& text);
+
+// The parts between separators. An empty last part is left out.
+std::vector<std::string> split_at(char separator, const std::string& text);
+
+}  // namespace sp::setup

@@ -1,0 +1,203 @@
+// The layout of nodes and drives that join a running cluster.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "platform/base/limits.h"
+#include "tools/setup/layout.h"
+
+namespace sp::setup {
+
+namespace {
+
+using GroupNames = std::vector<std::string>;
+
+bool is_removed(const ClusterView& view, NodeId id) {
+  const auto node = view.nodes.find(std::to_string(id));
+  return node != view.nodes.end() && node->second.status == "removed";
+}
+
+// The node of sp.toml that this computer is, or 0.
+Result<NodeId> listed_node(const cli::Config& config, const ClusterView& view,
+                           const Computer& computer) {
+  const cli::NodeConfig given = node_of(computer, 0);
+  for (const auto& [id, node] : config.nodes) {
+    if (node.address != given.address && node.name != given.name) continue;
+    if (is_removed(view, id))
+      return Error(Code::refused, fmt::format("{} was node {}, which is removed. First delete its "
+                                              "sections from sp.toml on all nodes",
+                                              node.name, id));
+    if (node.address != given.address)
+      return Error(Code::invalid, fmt::format("node {} is called {} too, and has the address {}. "
+                                              "Give that address, or change the host name",
+                                              id, node.name, node.address));
+    if ((!given.fault_set.empty() && given.fault_set != node.fault_set) ||
+        (!given.other_addresses.empty() && given.other_addresses != node.other_addresses))
+      return Error(Code::invalid, fmt::format("{} has another fault set or other networks in "
+                                              "sp.toml. Give only {} and the drives",
+                                              node.name, node.address));
+    return id;
+  }
+  return NodeId{0};
+}
+
+Result<NodeId> free_node_number(const cli::Config& config, const ClusterView& view,
+                                const Computer& computer) {
+  for (const auto& [key, node] : view.nodes)
+    if (node.status != "removed" && node.name == computer.name &&
+        without_port(node.address) == computer.addresses.front())
+      return node.id;  // 'sp-node add' or the leader has added it
+  for (NodeId id = 1; id <= limits::nodes_max; ++id)
+    if (!config.nodes.contains(id) && !view.nodes.contains(std::to_string(id))) return id;
+  return Error(Code::refused,
+               "all 63 node numbers have been used. Add a hypervisor with "
+               "--add-host, or reuse a number by hand as sp-node(8) describes");
+}
+
+struct Census {
+  size_t nodes = 0, voters = 0, mgmt = 0, with_fault_set = 0;
+};
+
+Census take_census(const cli::Config& config, const ClusterView& view) {
+  Census census;
+  for (const auto& [id, node] : config.nodes) {
+    if (is_removed(view, id)) continue;
+    const auto row = view.nodes.find(std::to_string(id));
+    ++census.nodes;
+    census.voters += row == view.nodes.end() ? node.voting : row->second.voting;
+    census.mgmt += node.mgmt;
+    census.with_fault_set += !node.fault_set.empty();
+  }
+  return census;
+}
+
+// `candidates`: the new nodes with drives from this one on.
+Result<NodeId> add_new_node(Layout& layout, const ClusterView& view, const Computer& computer,
+                            size_t candidates) {
+  const cli::Config& config = layout.file.config();
+  SP_TRY(const NodeId id, free_node_number(config, view, computer));
+  cli::NodeConfig node = node_of(computer, id);
+  if (!computer.drives.empty()) {
+    const Census census = take_census(config, view);
+    if (census.with_fault_set > 0 && node.fault_set.empty())
+      return Error(Code::invalid,
+                   "the cluster has fault sets. Name that of " + node.name + " with --fault-set");
+    // With racks, only the administrator can tell whether more votes in one of them do harm.
+    node.voting =
+        node.fault_set.empty() && census.voters < voters_wanted(census.voters + candidates);
+    // The operator's certificate is not on the new node.
+    node.mgmt = census.mgmt < mgmt_nodes_max && config.cert_file.empty();
+  }
+  SP_CHECK(layout.file.add_node(node));
+  return id;
+}
+
+// After the highest number that the node has had. If its range ends, the highest free numbers.
+Result<DiskId> free_disk_numbers(const Layout& layout, const ClusterView& view,
+                                 const PlacedDrive& placed) {
+  std::set<uint32_t> used{0};
+  for (const auto& [key, disk] : view.disks) used.insert(disk.id);
+  for (const DiskNote& note : layout.file.disk_notes()) used.insert(note.id);
+  const uint32_t count = placed.drive.part_count, base = placed.node * disk_numbers_per_node;
+  const uint32_t end = std::min(base + disk_numbers_per_node, limits::disks_max);
+  uint32_t listed = 0;  // a forgotten disk without a note may still be in the list
+  for (const auto& [instance, server] : layout.file.config().nodes.at(placed.node).servers)
+    if (placed.server == 0) listed += static_cast<uint32_t>(server.disks.size());
+  const uint32_t next = std::max(base + listed, *std::prev(used.lower_bound(end))) + 1;
+  if (next + count <= end) return static_cast<DiskId>(next);
+  for (uint32_t id = limits::disks_max - count; id > 0; --id)
+    if (used.lower_bound(id) == used.lower_bound(id + count)) return static_cast<DiskId>(id);
+  return Error(Code::refused, "no disk number is free for " + placed.drive.path);
+}
+
+GroupNames groups_with(const ClusterView& view, DiskId disk) {
+  GroupNames names;
+  for (const auto& [name, group] : view.groups)
+    if (std::ranges::count(group.disks, uint32_t{disk}) != 0) names.push_back(name);
+  return names;
+}
+
+// The groups that hold all disks of this medium. The first disks of a medium get their own group.
+Result<GroupNames> groups_for(const ClusterView& view, const Drive& drive) {
+  std::optional<GroupNames> common;
+  for (const auto& [key, disk] : view.disks) {
+    const GroupNames names = groups_with(view, disk.id);
+    if (names.empty() || disk.is_flash == (drive.medium == Medium::hdd)) continue;
+    if (!common) common = names;
+    std::erase_if(*common, [&](const auto& name) { return std::ranges::count(names, name) == 0; });
+  }
+  if (!common) return GroupNames{group_of(drive.medium)};
+  if (!common->empty()) return *common;
+  return Error(Code::invalid, fmt::format("disks like {} are in different placement groups. Choose "
+                                          "one with --group; see 'sp-placement list'",
+                                          drive.given_path));
+}
+
+Status place_new_drive(Layout& layout, const ClusterView& view, const Computer& computer,
+                       PlacedDrive placed, const GroupNames& chosen) {
+  constexpr uint32_t server_numbers_per_instance = 1000;
+  for (const auto& [key, disk] : view.disks)
+    if (disk.server_number % server_numbers_per_instance == placed.node && placed.server != 0 &&
+        disk.device == placed.drive.disk_paths().front())
+      placed.first_id = disk.id;
+  const GroupNames present = groups_with(view, placed.first_id);
+  if (!chosen.empty()) placed.groups = chosen;
+  const auto is_planned = [&](const auto& name) {
+    return std::ranges::count(placed.groups, name) != 0;
+  };
+  if (!std::ranges::all_of(present, is_planned)) {
+    placed.groups.clear();  // the administrator has placed this disk
+  } else if (placed.groups.empty()) {
+    SP_TRY(placed.groups, groups_for(view, placed.drive));
+  }
+  if (placed.first_id == 0) {
+    SP_TRY(placed.first_id, free_disk_numbers(layout, view, placed));
+    SP_CHECK(record_drive(layout, placed, computer));
+  }
+  layout.drives.push_back(std::move(placed));
+  return {};
+}
+
+void add_growth_remarks(Layout& layout, const ClusterView& view) {
+  std::set<std::string> new_groups;
+  for (const PlacedDrive& placed : layout.drives)
+    for (const std::string& group : placed.groups)
+      if (!view.groups.contains(group)) new_groups.insert(group);
+  for (const std::string& group : new_groups)
+    layout.remarks.push_back(fmt::format(
+        "the group {0} is new. It stores data after 'sp-template create {0} --place-all {0}'",
+        group));
+  const Census census = take_census(layout.file.config(), view);
+  if (census.voters < voters_wanted(census.nodes))
+    layout.remarks.push_back(
+        fmt::format("{} of {} nodes vote. Consider {} votes; see 'sp-node voting'", census.voters,
+                    census.nodes, voters_wanted(census.nodes)));
+}
+
+}  // namespace
+
+Result<Layout> plan_growth(ConfigText file, const std::vector<Computer>& computers,
+                           const ClusterView& view, const std::vector<std::string>& groups) {
+  Layout layout{std::move(file)};
+  size_t candidates = 0;
+  for (const Computer& computer : computers) {
+    SP_TRY(const NodeId id, listed_node(layout.file.config(), view, computer));
+    layout.nodes.push_back(id);
+    candidates += id == 0 && !computer.drives.empty();
+  }
+  for (size_t index = 0; index < computers.size(); ++index) {
+    const Computer& computer = computers[index];
+    NodeId& id = layout.nodes[index];
+    if (id == 0) {
+      SP_TRY(id, add_new_node(layout, view, computer, candidates));
+      candidates -= !computer.drives.empty();
+    }
+    for (const Drive& drive : computer.drives)
+      SP_CHECK(place_new_drive(layout, view, computer, find_drive(layout.file, id, drive), groups));
+  }
+  add_growth_remarks(layout, view);
+  return layout;
+}
+
+}  // namespace sp::setup

@@ -1,0 +1,53 @@
+// Layout: the numbers, roles, servers and placement groups of new nodes and drives. Pure. A plan
+// that starts from its own sp.toml comes out the same, so sp-setup can be repeated at any point.
+#pragma once
+#include "tools/setup/cluster_view.h"
+#include "tools/setup/config_text.h"
+#include "tools/setup/facts.h"
+
+namespace sp::setup {
+
+struct PlacedDrive {
+  Drive drive;
+  NodeId node = 0;
+  uint8_t server = 0;
+  DiskId first_id = 0;  // its parts have consecutive numbers
+  std::vector<std::string> groups;
+};
+
+struct NewTemplate {
+  std::string name, group;
+  size_t copies = 0;
+};
+
+struct Layout {
+  ConfigText file;
+  std::vector<NodeId> nodes{};  // in the order of the computers
+  std::vector<PlacedDrive> drives{};
+  std::vector<NewTemplate> templates{};  // "default" is the last one
+  std::vector<std::string> remarks{};    // for the administrator
+};
+
+// `file` has no node yet, or is that of an earlier run. Code::refused if that run had other nodes
+// or drives. Code::invalid for too few fault sets.
+Result<Layout> plan_cluster(ConfigText file, const std::vector<Computer>& computers);
+
+// `groups`: for all new disks; empty: those of the disks of the same medium.
+Result<Layout> plan_growth(ConfigText file, const std::vector<Computer>& computers,
+                           const ClusterView& view, const std::vector<std::string>& groups);
+
+std::string layout_text(const Layout& layout);  // see sp-setup-plan(8)
+
+// The rest is what both plans share.
+constexpr size_t voters_max = 5, mgmt_nodes_max = 3, copies_wanted = 3;
+constexpr uint32_t disk_numbers_per_node = 100;
+
+size_t voters_wanted(size_t node_count);
+cli::NodeConfig node_of(const Computer& computer, NodeId id);  // without a vote
+const char* group_of(Medium medium);
+// What sp.toml says about a drive. `server` and `first_id` are 0 where it says nothing.
+PlacedDrive find_drive(const ConfigText& file, NodeId node, const Drive& drive);
+// Chooses a server for the drive unless it has one, and writes the drive into the file.
+Status record_drive(Layout& layout, PlacedDrive& placed, const Computer& computer);
+
+}  // namespace sp::setup

@@ -1,0 +1,70 @@
+# The shell of sp-setup, without a cluster. tests/system/life_test.sh runs its jobs.
+load helper
+
+setup() { cd "$BATS_TEST_TMPDIR" || return; }
+parts=$SP_SOURCE/lib/tools/setup
+
+@test "sp-setup says what is wrong with the line of each job" {
+  touch there
+  while IFS='|' read -r code line text; do
+    # shellcheck disable=SC2086
+    run "$SP_SOURCE/cmd/sp-setup.sh" $line
+    assert_failure "$code"
+    assert_output --partial -- "$text"
+  done <<'END'
+2|--add|name the servers
+2|--add --restart|two jobs
+2|--add 127.0.0.1 --hardened|no option of the job
+2|--add 127.0.0.1 --fault-set a 127.0.0.2 --fault-set b|before its servers
+2|--add 127.0.0.1 --fault-set a"b|no name of a fault set
+2|--add-host 127.0.0.1,/dev/a|one IP address
+2|--upgrade there|must end in .deb or .rpm
+3|--upgrade none.deb|missing or empty
+2|--restart alpha|takes no 'alpha'
+2|--restart --timeout 5|needs a time
+2|--report --dry-run|needs a value
+5|--report there|exists
+END
+}
+
+@test "an upgrade takes only the files that change an installed package" {
+  control() { printf 'Package: %s\nVersion: %s\nArchitecture: %s\nMaintainer: x\nDescription: x\n' "$@"; }
+  mkdir -p package database
+  mkdir -m 755 package/DEBIAN
+  for words in 'sp 1 all' 'sp 2 all' 'sp 2 arm64' 'sp-compat 2 all'; do
+    # shellcheck disable=SC2086
+    control $words >package/DEBIAN/control
+    dpkg-deb -Znone --build package "${words// /_}.deb" >/dev/null
+  done
+  { control sp 1 all; echo 'Status: install ok installed'; } >database/status
+  choose() { DPKG_ADMINDIR=database run bash -ec '. "$0"; agent_choose "$@"; echo "${wanted[*]}"' "$parts/upgrade_agent.sh" "$@"; }
+  choose ./*_2_*.deb
+  assert_output ./sp_2_all.deb
+  choose sp_1_all.deb
+  assert_output ''
+  choose sp_?_all.deb
+  assert_failure
+  choose sp_2_arm64.deb
+  assert_failure
+}
+
+@test "a process is stale when its program is replaced" {
+  cp "$BASH" program
+  ./program -ec '. "$0"; if agent_maps_deleted_code $$; then exit 1; fi; rm program; agent_maps_deleted_code $$' "$parts/upgrade_agent.sh"
+}
+
+@test "a report loses the secrets that a program has logged" {
+  printf '# a comment\n"first.token*"\r\n' >token
+  run bash -c '. "$0"; run_without_secrets . "echo \"$1\"; exit 3"' "$parts/report.sh" \
+    'a first.token* first.token* sp_service_up https://u:p@example.org/hook/key comment'
+  assert_failure 3
+  assert_output 'a [removed] [removed] sp_service_up https://example.org/[removed] comment'
+}
+
+@test "--version shows the build on a terminal, and scripts get the released line" {
+  run sp-status --version
+  assert_output --regexp '^sp-status [0-9.]+$'
+  run script -qec 'sp-status --version; sp --version' /dev/null
+  assert_line --regexp '^sp-status [0-9.]+ \(build [0-9a-z-]+\)'
+  assert_line --regexp '^sp [0-9.]+ \(build [0-9a-z-]+\)'
+}
