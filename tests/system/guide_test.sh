@@ -101,7 +101,7 @@ add_delta() { # address, drive
   mkdir "$dir/etc4" "$kept/state4"
   sed "/_file = /s,$kept,$dir/etc4," "$SP_CONFIG" >"$dir/etc4/sp.toml"
   sp-node add 4 delta "$1:$port" --no-vote
-  sp-node invite 4 --roles all | ssh delta sp-node join -
+  sp-node invite 4 --roles all | ssh delta 'sp-node join -'
   sp-token create node-4 --role admin --output "$dir/etc4/token"
   ssh delta "sp-encrypt new-secret; sp-disk-init --id 401 --encrypt $2; systemctl start sp-beacon sp-serve@1 sp-stat"
   wait_for 'is_up 401'

@@ -64,7 +64,7 @@ prepare_drivers() { # server
 put_host_list() { # computer
   {
     echo '# sp-setup replaces this file when it adds a node or host.'
-    { rows sp-node list | awk -F'\t' '$6 != "removed"' && rows sp-host list; } | awk -F'\t' '{ print "[" $2 "]"; print "SP_OURID=" $1 }'
+    { rows sp-node list | awk -F'\t' '$6 != "removed"' && rows sp-host list; } | awk -F'\t' '$2 !~ /@/ { print "[" $2 "]"; print "SP_OURID=" $1 }'
   } >"$stage/hosts.conf"
   put_file "$1" "$host_list" 022 <"$stage/hosts.conf"
 }

@@ -44,8 +44,9 @@ Result<std::vector<Turn>> restart_order(const ClusterView& view,
                                node.name, node.maintenance, node.id));
     ranked[{rank, node.id}] = {node.id, node.name, without_port(node.address), false};
   }
+  // CLIENT@MEMBER is a guest, which belongs to another cluster.
   for (const ClusterView::Host& host : view.hosts)
-    if (!host.address.empty())
+    if (!host.address.empty() && host.name.find('@') == std::string::npos)
       ranked[{Rank::host, host.id}] = {host.id, host.name, without_port(host.address), true};
   std::vector<Turn> turns;
   turns.reserve(ranked.size());

@@ -13,7 +13,8 @@ ClusterView running_cluster() {
                 {"2", {2, "b", "[fd00::2]:4700", "up", "", true, 0}},
                 {"3", {3, "x", "[fd00::3]:4700", "removed", "", false, 0}},
                 {"10", {10, "c", "[fd00::a]:4700", "up", "", true, 0}}};
-  view.hosts = {{3007, "h", "fd00::9", "up"}, {3006, "y", "", "new"}};
+  view.hosts = {
+      {3007, "h", "fd00::9", "up"}, {3006, "y", "", "new"}, {3005, "1@rome", "fd00::8", "up"}};
   view.services.servers["2"] = {2, "running", 900, {}};
   return view;
 }
