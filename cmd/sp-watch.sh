@@ -154,6 +154,28 @@ write_tls_jobs() {
   find "$tls" -name 'authorities-*' ! -name "$name" -delete
 }
 
+# The hosts that are no nodes. One that has proved its key once stays on the list, so that its
+# silence shows. Without a quorum the hosts are not known, and the old list stays.
+write_host_jobs() {
+  local folder=$data/targets hosts authorities name part
+  local -A interval=([second]=1s [minute]=60s)
+  [ -e "$folder/tls/client.pem" ] && hosts=$(sp-stat hosts 2>/dev/null) || return 0
+  hosts=$(jq --slurpfile old <(jq '.[].labels' "$folder/hosts.json" 2>/dev/null) '
+    def key: "\(.node) \(.__meta_sp_name)";
+    INDEX($old[]; key) as $known |
+    map(.labels |= if .__meta_sp_authority == "" then $known[key] // . else . end)' <<<"$hosts")
+  store "$folder/hosts.json" <<<"$hosts"
+  authorities=$(jq -j '.[].labels.__meta_sp_authority' <<<"$hosts")
+  [ -n "$authorities" ] || return 0
+  name=hosts-$(sha256sum <<<"$authorities" | cut -c1-16).pem
+  store "$folder/tls/$name" <<<"$authorities"
+  for part in second minute; do
+    sed "s/@AUTHORITIES@/$name/; s/@INTERVAL@/${interval[$part]}/" "$share/series/hosts.yml" | store "$folder/$part-hosts.yml"
+    get_part "http://${!part}/-/reload" >/dev/null || true
+  done
+  find "$folder/tls" -name 'hosts-*' ! -name "$name" -delete
+}
+
 # The lists of what is scraped. After a failure the old ones stay. A node exporter that has answered
 # once stays on its list, so that its silence shows.
 write_targets() {
@@ -176,6 +198,7 @@ write_targets() {
   )
   jq --arg found "$found" 'map(.targets |= map(select(IN($found | split("\n")[]))) | select(.targets != []))' <<<"$exporters" |
     store "$folder/node.json"
+  write_host_jobs
 }
 
 run() { # part, argument...
@@ -318,7 +341,7 @@ delivery() { sed -nE 's/^ *(- )?(email|slack)_configs:.*/\2/p' "$etc/alertmanage
 
 # Fails when something does not answer.
 status() {
-  local seen ways
+  local seen ways unseen
   seen=$(look) ways=$(delivery || true)
   [ ! -e "$etc" ] || [ -x "$etc" ] || ways=unknown
   if [ -n "$json" ]; then
@@ -329,6 +352,8 @@ status() {
     echo "alarms go by: ${ways:-nothing; name a place with sp-watch enable --mail or --slack-url-file}"
   fi
   ! grep -q $'^stat-.*\tno$' <<<"$seen" || say "on each node whose sp-stat does not answer, run: sp-watch enable --stat-only"
+  unseen=$(jq -r '[.[].labels | select(.__meta_sp_authority == "").__meta_sp_name] | join(" ")' "$data/targets/hosts.json" 2>/dev/null || true)
+  [ -z "$unseen" ] || say "these hosts are not monitored: $unseen. On each, run: sp-watch enable --stat-only"
   ! grep -q $'\tno$' <<<"$seen" || return 7
 }
 

@@ -185,6 +185,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-stat ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json '--listen=ADDRESS' --no-header '--node=N' '--refresh=DURATION' --show-config '--timeout=DURATION' --version ;;
     "sp-stat print") printf '%s\n' --help '--parts=LIST' ;;
     "sp-stat targets") printf '%s\n' --help ;;
+    "sp-stat hosts") printf '%s\n' --help ;;
     "sp-state ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' '--recovery-key=FILE' --show-config '--timeout=DURATION' --version ;;
     "sp-state save") printf '%s\n' '--from=PLACE' --help --overwrite ;;
     "sp-state show") printf '%s\n' --help ;;
@@ -313,7 +314,7 @@ _sp_verbs() { # command: its verbs
     sp-setup-plan) echo new add order back level ;;
     sp-share) echo list create update move delete ;;
     sp-snap) echo create list space show delete deleted undelete rename tag keep rollback clone diff send receive verify ;;
-    sp-stat) echo print targets ;;
+    sp-stat) echo print targets hosts ;;
     sp-state) echo save show diff rebuild apply ;;
     sp-system) echo list card add join leave drain names forget ;;
     sp-target) echo add-group delete-group add-portal delete-portal add-host update-host delete-host export unexport move balance base-name secrets recover-secrets groups portals hosts exports sessions ;;

@@ -102,7 +102,7 @@ Status Digest::sum_up(Period day, size_t count) {
 }
 
 Status Digest::read_scrapes() {
-  SP_TRY(const auto targets, store_.read({R"(__name__="up",job="sp")"}, window_));
+  SP_TRY(const auto targets, store_.read({R"(__name__="up",job=~"sp|sp-host")"}, window_));
   scrapes_.clear();
   for (const Series& target : targets) {
     auto& times = scrapes_[target_of(target.labels)];

@@ -268,7 +268,7 @@ class Bookkeeper {
 };
 
 Status Bookkeeper::read_coverage(Coverage& coverage, const std::string& node_prefix) {
-  SP_TRY(const auto all, store_.read({R"(__name__="up",job="sp")",
+  SP_TRY(const auto all, store_.read({R"(__name__="up",job=~"sp|sp-host")",
                                       R"(__name__="sp_part_age_seconds",part="space")"},
                                      period_));
   if (all.empty())

@@ -566,6 +566,16 @@ groups:
           summary: 'nothing is heard of sp-stat on node {{ $labels.node }}'
           when: 'The service sp-stat, which delivers the metrics of a node, does not answer, or the monitoring database does not query it. The node is not known to be down or in maintenance.'
           fix: 'systemctl status sp-stat'
+      - alert: HostSilent
+        expr: |
+          max by (cluster, node, name) (last_over_time(sp_cluster_host_up[30s])) == 1
+          and on (cluster, node) max by (cluster, node) (max_over_time(up{job="sp-host"}[30s])) == 0
+        for: 2m
+        labels: {severity: unknown}
+        annotations:
+          summary: 'sp-stat on host {{ $labels.name }} does not answer'
+          when: 'A host that is no node is up, but its service sp-stat has stopped answering. Graphs, alarms and usage reports lack the I/O of that host.'
+          fix: 'systemctl status sp-stat'
       # These two fire before any other window is over, so that Alertmanager holds back what only
       # seems to be resolved. It waits for two minutes before it tells of them.
       - alert: ClusterUnseen
