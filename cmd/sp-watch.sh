@@ -61,10 +61,17 @@ read_config() {
 need() { # program:package...
   local pair missing=()
   for pair in "$@"; do command -v "${pair%:*}" >/dev/null || missing+=("${pair#*:}"); done
-  [ "${#missing[@]}" -eq 0 ] ||
-    fail 3 "packages are missing, and nothing was changed. Run: apt-get install --no-install-recommends ${missing[*]}"
+  [ "${#missing[@]}" -gt 0 ] || return 0
+  [ -e /etc/debian_version ] ||
+    fail 3 "programs are missing, and nothing was changed. Install their packages, or put them into /usr/local/bin: ${missing[*]}"
+  fail 3 "packages are missing, and nothing was changed. Run: apt-get install --no-install-recommends ${missing[*]}"
 }
-need_all() { need victoria-metrics:victoria-metrics prometheus-alertmanager:prometheus-alertmanager curl:curl jq:jq; }
+# Debian gives Alertmanager a longer name than its makers do.
+alertmanager_program() { if command -v prometheus-alertmanager >/dev/null; then echo prometheus-alertmanager; else echo alertmanager; fi; }
+need_all() {
+  need victoria-metrics:victoria-metrics "$(alertmanager_program):prometheus-alertmanager" curl:curl jq:jq
+  [ -e /etc/debian_version ] || need vmalert:vmalert amtool:amtool
+}
 need_systemd() {
   [ "$(id -u)" -eq 0 ] || fail 8 "run it as root"
   systemctl show --property=Version >/dev/null 2>&1 ||
@@ -218,7 +225,7 @@ run() { # part, argument...
         write_alertmanager_users "$data/alertmanager/web.yml"
         set -- "$@" --web.config.file="$data/alertmanager/web.yml"
       fi
-      exec prometheus-alertmanager --web.listen-address="$alertmanager" --config.file="$etc/alertmanager.yml" \
+      exec "$(alertmanager_program)" --web.listen-address="$alertmanager" --config.file="$etc/alertmanager.yml" \
         --storage.path="$data/alertmanager" "${@:2}"
       ;;
     # A node that keeps no series watches the cluster alone.

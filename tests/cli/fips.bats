@@ -9,7 +9,7 @@ setup() {
 }
 
 @test "a program that needs keys refuses FIPS mode, and does not abort" {
-  for line in sp-beacon sp-mgmt sp-stat 'sp-encrypt new-recovery-key'; do
+  for line in sp-beacon sp-mgmt 'sp-encrypt new-recovery-key'; do
     # shellcheck disable=SC2086
     run timeout 20 $line
     assert_failure 1

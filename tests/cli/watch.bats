@@ -80,6 +80,15 @@ watch() { "$SP_SOURCE/cmd/sp-watch.sh" "$@"; }
   [ ! -e watch/slack-url ]
 }
 
+@test "Alertmanager is found under the name that it has outside Debian" {
+  mkdir few
+  for program in dirname readlink realpath curl jq; do ln -s "$(command -v "$program")" few/; done
+  ln -s /bin/true few/alertmanager
+  run env PATH="$PWD/few:$PWD/bin" "$SP_SOURCE/cmd/sp-watch.sh" enable
+  assert_failure 3
+  assert_output --regexp 'victoria-metrics$'
+}
+
 @test "a missing package is named before anything is changed" {
   mkdir few
   for program in dirname readlink realpath curl jq; do ln -s "$(command -v "$program")" few/; done
