@@ -30,6 +30,7 @@ nbd="nbd+unix:///?socket=$dir/nbd"
 serve() { # option of qemu-nbd...
   rm -f nbd nbd.pid
   timeout 120 qemu-nbd --read-only --persistent --shared 4 --socket "$dir/nbd" --pid-file nbd.pid "$@" 2>>nbd.log &
+  disown
   wait_for '[ -s nbd.pid ] && [ -S nbd ]'
 }
 end_server() { kill -9 "$(cat nbd.pid)" && rm nbd.pid; }
