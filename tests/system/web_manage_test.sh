@@ -60,6 +60,16 @@ holds() { # condition for jq, command...
 }
 volume_has() { holds ".[0] | $2" sp-volume show -- "$1"; }
 new_volume() { sp-volume create --template demo --size 4M -- "$1" >/dev/null; }
+write_volume() { # name, file; the volume stays attached
+  local device
+  sp-attach -- "$1" >/dev/null
+  device=$(sp-attach --list --format=tsv | awk -F'\t' -v name="$1" '$1 == name { print $5 }')
+  dd if="$2" of="$device" bs=1M iflag=fullblock conv=nocreat,notrunc,fsync status=none
+}
+add_group() {
+  sp-target add-group disks --protocol iscsi >/dev/null
+  sp-target add-portal disks "127.0.0.1:$((port + 300))" --node 1 --fixed >/dev/null
+}
 
 change_a_volume() { # name
   local volume=$1 snapshot=${1#\#}@monday
@@ -267,6 +277,149 @@ part_meanwhile() {
   no_errors 'SpVolumeUndelete|/Volume/~'
 }
 
+# The two disks of a Proxmox machine, which have no names. One of them is deleted before the restore.
+part_restore() {
+  local disk ids=() slot before
+  for disk in 0 1; do
+    ids[disk]=\~$(curl -sSf -H "Authorization: Storpool v1:$admin" -H 'Sp-Rules: driver' "$page/ctrl/1.0/VolumeCreate" -d '{"template":"demo","size":4194304,
+      "tags":{"virt":"pve","pve-loc":"lab","pve-vm":"100","pve-disk":"'$disk'"}}' | jq -r .data.globalId)
+  done
+  head -c 1M /dev/urandom >"$dir/old"
+  head -c 2M /dev/urandom >"$dir/new"
+  write_volume "${ids[0]}" "$dir/old"
+  wait_for "sp-vcctl take pve-vm=100 --json >'$dir/point'"
+  slot=$(jq -r .slot "$dir/point")
+  write_volume "${ids[0]}" "$dir/new"
+  sp-volume delete "${ids[1]}" --yes >/dev/null
+  go 'trash?match=proxmox'
+  shows 'text("#trash td").startsWith("Proxmox VM 100, disk 1 (lab)")'
+  picture proxmox-trash
+  go 'volumes?match=pve'
+  shows "$listed === 'Proxmox VM 100, disk 0 (lab)' && text('#volumes td').includes('|4 MiB|2 MiB|1 MiB|') && !one('.tag')"
+  picture proxmox-volumes
+  go 'entity/pve-vm%3D100'
+  begin restore-point confirmation=pve-vm=100
+  shows 'text("#obstacle").includes("is attached")'
+  is_refused 'Nothing was done'
+  sp-attach "${ids[0]}" --detach >/dev/null
+  click '#check-again'
+  shows 'text("dialog").includes("with new ids: " + given[0])' "${ids[1]}"
+  picture restore
+  finish
+  shows 'text("#done").includes(given[0] + " is now") && all("[data-offer=restore-point]").length === 2' "${ids[1]}"
+  picture restored
+  cmp -n 1M <(sp-volume export "${ids[0]}" - 2>/dev/null) "$dir/old" || fail "the point $slot is not restored"
+  holds 'map(select(.tags."pve-vm" == "100" and .tags."vc-reverting" == null)) | length == 2' sp-volume list
+  before=$(value 'text("#done").match(/the point (\S+) undoes/)[1]')
+  wait_for "sp-vcctl revert --dry-run pve-vm=100 '$before' >/dev/null 2>&1"
+  begin restore-point
+  shows 'text("dialog code").endsWith(given[0]) && text("dialog").includes("is not in that point")' "$before"
+  way='command' finish
+  cmp -n 2M <(sp-volume export "${ids[0]}" - 2>/dev/null) "$dir/new" || fail "the restore is not undone"
+  no_errors SpPointRevertCheck
+}
+
+# Without any target group, the dialog of an export leads through all that the export needs.
+part_hosts() {
+  local host=iqn.2026-01.org.example:new portal=127.0.0.2:$((port + 301))
+  sp-target delete-group disks >/dev/null
+  sp-host add hv1 >/dev/null
+  new_volume lun
+  open_volume lun
+  begin export
+  begin add-group name=san
+  click 'option[value=iscsi]'
+  click '#send'
+  fill '#field-address' "$nasty"
+  is_refused '<img'
+  fill '#field-address' "$portal"
+  click 'option[value="2"]'
+  click '#field-fixed'
+  picture portal
+  click '#send'
+  begin add-host "name=InitiatorName=$host" user=new secret=twelve-letters networks=127.0.0.0/8
+  shows '!text("dialog code").includes("twelve")'
+  click '#send'
+  shows 'document.getElementById("hosts-" + given[0]).checked' "$host"
+  picture first-export
+  finish
+  wait_for "qemu-img info --image-opts driver=iscsi,transport=tcp,portal=$portal,initiator-name=$host,user=new,password-secret=chap,target=$(
+    sp-target exports --json | jq -r '.[0].name') --object secret,id=chap,data=twelve-letters >/dev/null"
+  go hosts
+  shows 'text("#hosts td").startsWith("hv1|new") && text("#initiators td").includes("one-way|1") && text("#groups td").startsWith("san|iSCSI|served")'
+  shows 'text("#portals td").startsWith(given[0])' "$portal"
+  picture hosts
+  sp-target unexport lun --force >/dev/null
+  click "[aria-label='Delete $host']"
+  finish
+  begin delete-portal
+  finish
+  begin delete-group
+  finish
+  holds 'length == 0' sp-target groups
+  add_group
+  no_errors SpTargetPortalAdd
+}
+
+part_placing() {
+  local way
+  sp-template create pair --copies 2 --place-all demo >/dev/null
+  for way in page command; do
+    new_volume "draft-$way"
+    open_volume "draft-$way"
+    begin rename "name=-$way"
+    finish
+    shows 'text("h1") === given[0]' "-$way"
+    begin move
+    shows 'text("#warning").includes("from 3 to 2")'
+    finish
+    shows 'text("#volume dd").includes("|pair|2|") && one("[data-offer=move]")'
+    begin attach
+    finish
+    shows 'text("#users td").includes("read and write|node1") && text("#users .badge") === "ready"'
+    begin attach
+    is_refused 'attached'
+    keys "$escape"
+    begin detach
+    finish
+    shows 'one("#users .empty")'
+    write_volume "-$way" <(head -c 4M /dev/urandom)
+    sp-volume move --template demo --bandwidth 4k -- "-$way" >/dev/null
+    begin cancel-move
+    finish
+    holds 'length == 0' sp-volume moving
+    sp-attach --detach -- "-$way" >/dev/null
+  done
+  go audit
+  shows 'one("#audit td") && !text("#audit").includes("AttachmentGone")'
+  picture audit-plain
+  click '#internal'
+  shows 'text("#audit").includes("AttachmentGone")'
+  no_errors VolumesReassignWait
+}
+
+# This cluster has neither a database nor an sp-stat.
+part_load() {
+  local view
+  new_volume busy
+  shows 'one(".tile:first-child.usable") && /free$/.test(text(".usable .figure"))'
+  for view in =cluster slow=volumes volume/busy=volume; do
+    go "${view%=*}"
+    shows 'one(given[0])' "[data-curve^='${view#*=}.']"
+    wait_for "write_volume busy <(head -c 1M /dev/urandom) && sleep 0.5 &&
+      [ \$(value '/[1-9]/.test(text(given[0]))' '[data-curve^=${view#*=}] .legend > :last-child b') = true ]"
+    shows 'one("#load canvas") && !/refused|missing|objects/.test(text("main"))'
+    picture "live-${view#*=}"
+  done
+  begin resize size=20T
+  shows 'text("#remark").startsWith("20 TiB is more than")'
+  picture oversize
+  fill '#field-size' 8M
+  shows '!one("#remark")'
+  keys "$escape"
+  no_errors
+}
+
 part_roles() {
   local view
   new_volume seen
@@ -275,7 +428,7 @@ part_roles() {
   sp-volume delete binned --yes >/dev/null
   sign_in "$(sp-token create watcher --role viewer)"
   shows 'text("#who") === "watcher (viewer)" && !text("nav").includes("Audit")'
-  for view in '=.node' 'volumes=#volumes td' 'volume/seen=#snapshots td' 'snapshots=#all-snapshots td' 'trash=#trash td' 'disk/101=#drain .known'; do
+  for view in '=.node' 'volumes=#volumes td' 'volume/seen=#snapshots td' 'snapshots=#all-snapshots td' 'trash=#trash td' 'hosts=#portals td' 'disk/101=#drain .known'; do
     go "${view%=*}"
     shows 'one(given[0]) && !one("[data-offer], #take")' "${view#*=}"
   done
@@ -423,8 +576,12 @@ part_https() {
   local token
   token=$(sp-token create secure --role admin)
   devtools Security.setIgnoreCertificateErrors '{"ignore":true}' >/dev/null # the nodes have self-signed certificates
-  visit "${page/http:/https:}/"
+  click '#leave'
   wait_for 'sp-security require api >/dev/null'
+  wait_for "curl -s $page/tls | jq -e .required >/dev/null"
+  # The page turns to HTTPS, and does not send the token in clear text.
+  sign_in "$token"
+  wait_for "[[ \$(curl -s $driver/session$session/url) == *https:* ]]"
   sign_in "$token"
   go volumes
   begin create name=encrypted size=4M
@@ -436,12 +593,11 @@ part_https() {
   shows 'all("#silence a").length === 2 && all("#silence a").every(a => a.protocol === "https:")'
 }
 
-[ $# -gt 0 ] || set -- buttons commands pause keyboard meanwhile roles tenant audit expiry narrow https
+[ $# -gt 0 ] || set -- buttons commands pause keyboard meanwhile restore hosts load roles tenant audit expiry narrow placing https
 for part; do declare -F "part_$part" >/dev/null || fail "there is no part '$part'"; done
 cluster up --size 256M --memory --targets >/dev/null
 start_browser
-sp-target add-group disks --protocol iscsi >/dev/null
-sp-target add-portal disks "127.0.0.1:$((port + 300))" --node 1 --fixed >/dev/null
+add_group
 for host in "$host_a" "$host_b"; do sp-target add-host "$host" >/dev/null; done
 # The page comes from a service that is not the active one, so its requests are forwarded.
 active=$(sp-status --json | jq .cluster.activeMgmt || true)

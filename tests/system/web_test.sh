@@ -66,7 +66,7 @@ picture token
 console_is_quiet 'status of 401'
 sign_in
 shows 'one("#health.ok") && all(".disk.ok").length === 6 && text("#space td:first-child") === "demo" && document.cookie === ""'
-shows 'text("#load").includes("No curves") && text("#load").includes(given[0])' "127.0.0.1:$((port + 22))"
+shows 'one("#load canvas") && text("#load").includes("Monitoring is not set up") && !/refused|missing/.test(text("#load"))'
 
 # The series begin here, to have samples when it comes to curves.
 export SP_WATCH_DIR=$dir/series SP_NODE_EXPORTER_PORT=$((port + 27))
@@ -150,7 +150,7 @@ drawn='(what => { const c = one(`[data-curve="${what}"] canvas`), copy = new Off
   copy.drawImage(c, 0, 0);
   const d = copy.getImageData(0, 0, c.width, c.height).data;
   return d.some((blue, i) => i % 4 === 2 && Math.abs(blue - d[i - 2]) > 100) && /[1-9]/.test(text(`[data-curve="${what}"] .legend b`)) })'
-shows "['iops', 'bytes', 'latency', 'space'].every(kind => $drawn('cluster.' + kind))"
+shows "!one('.live') && ['iops', 'bytes', 'latency', 'space'].every(kind => $drawn('cluster.' + kind))"
 go disk/101
 shows "['iops', 'bytes', 'latency', 'space'].every(kind => $drawn('disk.' + kind))"
 go volume/web
@@ -192,7 +192,7 @@ shows 'all(".findings li").every(finding => finding.querySelector("code")) && /^
 for look in '400 800 dark' '1280 800 light'; do
   # shellcheck disable=SC2086
   screen $look
-  for view in '' 'volumes?match=w' "volume/$long" volume/web disk/101 slow 'care?match=w' 'entity/vmid%3D17'; do
+  for view in '' 'volumes?match=w' "volume/$long" volume/web disk/101 slow hosts 'care?match=w' 'entity/vmid%3D17'; do
     go "$view"
     shows "!text('main').includes('Asking') && one('main .card') && document.documentElement.dataset.theme === '${look##* }' &&
       document.documentElement.scrollWidth <= document.documentElement.clientWidth &&

@@ -31,9 +31,9 @@ export const session = {
 };
 
 // With MultiCluster/, a new name is refused if any member of the system has it.
-function prefixOf(call) {
+function prefixOf(call, json) {
   if (member) return `RemoteCommand/${member}/`;
-  const givesName = ['VolumeCreate', 'VolumeSnapshot', 'SpVolumeUndelete'].includes(call.split('/')[0]);
+  const givesName = json?.rename || ['VolumeCreate', 'VolumeSnapshot', 'SpVolumeUndelete'].includes(call.split('/')[0]);
   return givesName && !isOldService ? 'MultiCluster/' : '';
 }
 
@@ -47,7 +47,7 @@ export async function ask(call, json, { post, patience = 40, token = session.tok
   let answer;
   try {
     const query = json && !post ? `?json=${encodeURIComponent(text)}` : '';
-    const response = await fetch(`ctrl/1.0/${prefixOf(call)}${call}${query}`, {
+    const response = await fetch(`ctrl/1.0/${prefixOf(call, json)}${call}${query}`, {
       method: post ? 'POST' : 'GET', body: post ? text : undefined, cache: 'no-store',
       headers: { ...isOldService ? {} : rules, Authorization: `Storpool v1:${token}` }, signal: control.signal,
     });

@@ -1,7 +1,7 @@
 // The audit log of the node that serves the page; see sp-audit(8).
 import { feed } from './api.js';
 import { h } from './dom.js';
-import { count, time, withOptions } from './format.js';
+import { count, several, time, withOptions } from './format.js';
 import { badge, card, commands, empty, heading, known, setQuery, table } from './parts.js';
 
 const textFilters = [['volume', 'Volume'], ['token', 'Name of a token'], ['tenant', 'Tenant'], ['call', 'Call']];
@@ -54,15 +54,22 @@ const columns = [
   { title: 'Outcome', class: 'actions', cell: outcomeOf },
 ];
 
-function recordList({ node, records, next }, isNewest, isPending) {
+// What a service has done without a request to the API, such as the report that a device is gone.
+const isInternal = ({ kind, request, outcome }) => kind === 'command' && !request && outcome === 'ok';
+
+function recordList({ node, records: all, next }, isNewest, isPending, showsInternal) {
+  const records = all.filter(record => showsInternal || !isInternal(record));
+  const hidden = all.length - records.length;
   const step = (id, text, cursor, isPossible) => h('button', {
     id, 'type': 'button', 'aria-disabled': String(!isPossible), 'onclick': () => isPossible && setQuery({ cursor }),
   }, text);
   return [
     records.length > 0 ? table(columns, records, record => record.hash)
-      : empty(next ? 'No record in this part of the log matches. Older records may.' : 'No record matches. Filters take whole names.'),
+      : empty(hidden > 0 ? 'Only records of services match in this part of the log.' : next ? 'No record in this part of the log matches. Older records may.' : 'No record matches. Filters take whole names.'),
     h('nav.pager', { 'aria-label': 'Pages' },
       h('span.dim', `This is the log of node ${node}. The command also shows what other nodes have refused.`),
+      (showsInternal || hidden > 0) && h('button', { id: 'internal', type: 'button', onclick: () => setQuery({ internal: !showsInternal && '1' }) },
+        showsInternal ? 'Hide records of services' : `Show ${several(hidden, 'record')} of services`),
       step('newest', 'Newest', '', !isNewest), step('older', 'Older', next, next && !isPending)),
   ];
 }
@@ -80,7 +87,7 @@ export function auditLog({ query }) {
     heading('Audit log'),
     card('audit', 'Changes and refusals', null, filterFields(query),
       given('day') && sinceMs === undefined ? empty('Enter the day as YYYY-MM-DD.')
-        : known(log, page => recordList(page, !cursor, log.pending)),
+        : known(log, page => recordList(page, !cursor, log.pending, query.has('internal'))),
       commands(withOptions('sp-audit list', { ...filters, since: word(sinceMs), until: word(untilMs) }))),
   ];
 }

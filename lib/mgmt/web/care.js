@@ -1,19 +1,21 @@
 // Recovery points, other sites and plans; and the points of one machine or volume.
 import { may } from './access.js';
 import { askAgain, feed, post } from './api.js';
+import { offer } from './dialog.js';
 import { h } from './dom.js';
 import { count, shell, span, time } from './format.js';
 import { careFindings, findingList, isOverdue } from './health.js';
 import {
   Action, badge, card, commands, empty, facts, heading, known, link, pager, paging, search, table,
 } from './parts.js';
+import { pointName, restorePoint } from './restore.js';
 
 const tones = { misconfigured: 'critical', unprotected: 'warning', late: 'warning', ok: 'ok' };
 const stateOf = state => badge(tones[state] ?? 'note', state);
 const ago = (then, now) => then ? h('span', { title: time(then) }, `${span(now - then)} ago`) : 'never';
 
 function entities(care) {
-  if (care.fault) return empty('Nothing is known until the policies are mended.');
+  if (care.fault) return empty('Nothing is known until the policies are corrected.');
   return [
     h('p.padded.states', Object.entries(care.states).map(([state, n]) => badge(tones[state] ?? 'note', `${count(n)} ${state}`)),
       h('span.dim', care.configured ? ['Last run: ', ago(care.lastRun?.time, care.time)] : 'There are no policies yet.')),
@@ -39,7 +41,7 @@ function sites(care) {
     { title: 'Greatest lag', class: 'number', cell: site => site.sent ? span(site.lag) : '–' },
     { title: 'Sent there', class: 'number', cell: site => site.sent ?? '–' },
     { title: 'Received', class: 'number', cell: site => site.received ?? '–' },
-    { title: 'Reached', class: 'number', cell: site => ago(site.heard, care.time) },
+    { title: 'Last contact', class: 'number', cell: site => ago(site.heard, care.time) },
   ], care.sites, site => site.name);
 }
 
@@ -49,7 +51,7 @@ function plans(care) {
     plan.tested ? [plan.passed ? 'passed ' : 'failed ', ago(plan.tested, care.time)] : 'never');
   return care.plans.length === 0 ? empty('There is no plan of disaster recovery.') : table([
     { title: 'Plan', class: 'wide', cell: plan => plan.name },
-    { title: 'Here', cell: plan => badge(tone(plan), plan.state) },
+    { title: 'State here', cell: plan => badge(tone(plan), plan.state) },
     { title: 'Owner', class: 'name', cell: plan => plan.owner },
     { title: 'Term', class: 'number', cell: plan => plan.term },
     { title: 'Tested here', class: 'number', cell: test },
@@ -60,14 +62,17 @@ export function careOverview({ query }) {
   const care = feed('care', 'SpCare', paging(query), 15);
   const findings = care.data ? careFindings(care.data) : [];
   return [
-    heading('Care and sites'),
-    findings.length > 0 && card('findings', 'What needs a look', null, known(care, () => findingList(findings))),
+    heading('Backup'),
+    findings.length > 0 && card('findings', 'Problems', null, known(care, () => findingList(findings))),
     card('entities', 'Recovery points', search('Search names, policies, states', paging(query).match), known(care, entities),
       commands(care.data?.configured === false ? 'sp-vcctl config edit' : 'sp-vcctl status')),
-    card('sites', 'Sites', null, known(care, sites), commands('sp-replicate status')),
-    card('plans', 'Plans', null, known(care, plans), commands('sp-dr list')),
+    card('sites', 'Replication to other sites', null, known(care, sites), commands('sp-replicate status')),
+    card('plans', 'Failover plans', null, known(care, plans), commands('sp-dr list')),
   ];
 }
+
+const restoreOffer = (entity, point) => point.whole &&
+  offer('SpPointRevert', 'restore-point', 'Restore', () => restorePoint(entity, point), `Restore the point of ${time(point.time)}`);
 
 let holding;
 
@@ -83,22 +88,24 @@ export function oneEntity({ name: entity, query }) {
   const mayHold = may('POST SpPointHold');
   const held = one.data?.rows.find(point => point.hold);
   return [
-    heading(one.data?.name ?? entity, ['#/care', 'Care and sites'],
+    heading(one.data?.name ?? entity, ['#/care', 'Backup'],
       one.data && (one.stale ? badge('unknown', 'unknown') : stateOf(one.data.state))),
     card('entity', 'Protection', null, known(one, data => facts([
       ['Policy', data.policy], ['Newest point', ago(data.newest, data.time)], ['What is wrong', data.problem],
       ['Volumes', data.volumes.length > 0 && data.volumes.map((name, i) => [i > 0 && ', ', h('a', { href: link('volume', name) }, name)])],
     ])), commands(shell('sp-vcctl status', entity))),
-    one.data && card('points', 'Points', newest && mayHold && holding.field('reason', 'Reason for a hold'), holding.told(),
+    one.data && card('points', 'Recovery points', newest && mayHold && holding.field('reason', 'Reason for a hold'), holding.told(),
       known(one, data => data.total === 0 ? empty('It has no point.') : [table([
-        { title: 'Point', cell: point => [h('span.whole', time(point.time)), !point.whole && badge('warning', 'not whole')] },
+        { title: 'Point', cell: point => [h('span.whole', time(point.time)), !point.whole && badge('warning', 'incomplete'), h('p.dim', point.slot)] },
         { title: 'From', class: 'name', cell: point => point.from || 'here' },
         { title: 'Also at', class: 'name', cell: point => point.alsoAt.join(', ') || '–' },
         { title: 'Kept as', class: 'name', cell: point => point.kept || '–' },
         { title: 'Hold', class: 'name', cell: point => point.hold ? h('span.reason', point.hold) : !mayHold ? '–'
           : h('button.hold', { type: 'button', onclick: () => hold(point), 'aria-label': `Hold the point of ${time(point.time)}` }, 'Hold') },
+        ...may('POST SpPointRevert') ? [{ title: 'Actions', class: 'number actions', cell: point => restoreOffer(data, point) }] : [],
       ], data.rows, point => `${point.from} ${point.slot}`), pager(data)]),
       commands(newest ? shell('sp-vcctl hold', entity, newest.slot, ...reason ? [reason] : []) : shell('sp-vcctl take', entity),
-        held && shell('sp-vcctl release', entity, held.slot))),
+        held && shell('sp-vcctl release', entity, held.slot),
+        newest && shell('sp-vcctl revert --dry-run', entity, pointName(newest)))),
   ];
 }

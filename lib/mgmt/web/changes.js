@@ -2,11 +2,13 @@
 // Each request names its subject by id, and so does each command that destroys something.
 import { namePrefix } from './access.js';
 import { ask, feed } from './api.js';
+import { fullTitleOf, isUnnamed } from './clouds.js';
 import { choiceField, textField } from './dialog.js';
 import { h } from './dom.js';
 import { bytes, shell, span, time, withOptions } from './format.js';
 import { Mistake, exactSize, readBytes, readCount, readName, readSize, readTags } from './input.js';
 import { known, link } from './parts.js';
+import { spaceRemark } from './space.js';
 
 export const idOf = ({ globalId }) => `~${globalId}`;
 
@@ -20,7 +22,7 @@ export async function checkUnchanged(kind, seen) {
   if (present.size !== seen.size) throw refusal(`resized to ${bytes(present.size)}`);
 }
 
-const nameField = label => textField('name', label, namePrefix()
+export const nameField = label => textField('name', label, namePrefix()
   ? `It must begin with ${namePrefix()}` : 'Letters, digits and the characters _ - . :');
 
 const created = {
@@ -57,12 +59,13 @@ export const createVolume = () => ({
       ...created,
       json: { name, size, template, tags: Object.fromEntries(tags) },
       command: shell(withOptions('sp-volume create', options), name),
+      remark: spaceRemark(template, size),
     };
   },
 });
 
 export const resizeVolume = volume => ({
-  title: `Resize ${volume.name}`,
+  title: `Resize ${fullTitleOf(volume)}`,
   verb: 'Resize',
   values: { size: exactSize(volume.size) },
   form: () => textField('size', 'New size', `The volume has ${bytes(volume.size)}. Enter a size, or an increase such as +10G.`),
@@ -77,6 +80,7 @@ export const resizeVolume = volume => ({
       call: `VolumeUpdate/${idOf(volume)}`,
       json: { size, shrinkOk: shrinks },
       command: shell(withOptions('sp-volume resize', { yes: shrinks }), shrinks ? idOf(volume) : volume.name, exactSize(size)),
+      remark: !shrinks && spaceRemark(volume.templateName, size),
       warning: shrinks && `The last ${bytes(volume.size - size)} of the volume are lost permanently. Shrink its file system first.`,
       typed: shrinks && volume.name,
       done: () => `Volume ${volume.name} has ${bytes(size)}.`,
@@ -172,7 +176,7 @@ const whileInUse = ({ attachments, exports, share }) => (attachments.length > 0 
   h('p', 'The volume is attached, exported or shared. The cluster refuses this change until that has ended.');
 
 export const revertVolume = (volume, snapshot) => ({
-  title: `Revert ${volume.name}`,
+  title: `Revert ${fullTitleOf(volume)}`,
   verb: 'Revert',
   form: () => [
     h('p', `The volume gets the content of snapshot ${snapshot.name}, and its size of ${bytes(snapshot.size)}. All snapshots stay.`),
@@ -196,7 +200,7 @@ function trashWarning(keptSeconds) {
 }
 
 export const deleteVolume = volume => ({
-  title: `Delete ${volume.name}`,
+  title: `Delete ${fullTitleOf(volume)}`,
   verb: 'Delete',
   form: () => [
     h('p', `The volume has ${bytes(volume.size)}, and was created at ${time(volume.creationTimestamp)}. Its clones stay.`),
@@ -230,12 +234,12 @@ export const deleteSnapshot = (snapshot, keptSeconds) => ({
 });
 
 export const restoreDeleted = deleted => ({
-  title: `Restore ${deleted.name}`,
+  title: `Restore ${fullTitleOf(deleted)}`,
   verb: 'Restore',
   values: { name: deleted.name },
   form: () => [
     h('p', `It has ${bytes(deleted.size)}, and was deleted at ${time(deleted.deletedTimestamp)}.`),
-    textField('name', 'Name', 'Enter another name if this one is in use again'),
+    !isUnnamed(deleted) && textField('name', 'Name', 'Enter another name if this one is in use again'),
   ],
   plan(values) {
     const name = readName('name', values.name);

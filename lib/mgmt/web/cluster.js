@@ -1,11 +1,11 @@
 // The overview, and one disk.
-import { feed } from './api.js';
 import { curves, rangeButtons } from './curves.js';
 import { offers } from './dialog.js';
 import { h } from './dom.js';
 import { bytes, count, inUnit, several, shell, span } from './format.js';
 import { healthCard, layoutFeed, statusFeed } from './health.js';
 import { badge, bar, card, commands, empty, facts, fillTone, heading, known, link, table } from './parts.js';
+import { fillOf, templatesFeed, usableTiles } from './space.js';
 import { tenantsCard } from './tenant.js';
 import { drainCard, maintenanceOffer } from './upkeep.js';
 
@@ -26,11 +26,11 @@ function diskLook(disk, stale) {
 // A figure that a drive does not tell, as a hard disk its wear, is left out.
 function driveFacts({ drive, serial }) {
   if (!drive) return [];
-  if (['memory', 'model'].includes(drive.way)) return [['Way', drive.way]];
+  if (['memory', 'model'].includes(drive.way)) return [['Driver', drive.way]];
   const figure = (value, unit) => value !== null ? `${value} ${unit}` : drive.health === 'unknown' && 'not known';
   const word = text => text === 'unknown' ? 'not known' : text;
   return [
-    ['Drive', drive.serial !== serial && drive.serial], ['Way', word(drive.way)], ['Health of the drive', word(drive.health)],
+    ['Drive', drive.serial !== serial && drive.serial], ['Driver', word(drive.way)], ['Health of the drive', word(drive.health)],
     ['Wear', figure(drive.wearPercent, '%')], ['Temperature', figure(drive.celsius, '°C')],
   ];
 }
@@ -56,20 +56,23 @@ function nodeRow(node, stale) {
 function tiles({ cluster, nodes, disks, drives, volumes, space, sets, bands }) {
   const tile = (title, value, rest, remark) =>
     h('.tile', h('span.dim', title), h('span.figure', value, h('small', rest)), h('span.dim', remark));
+  const intact = ({ all, degraded }) => all === 0 ? 100 : Math.floor(100 * (all - degraded) / all);
   const missing = ({ up, all }) => up === all ? 'all are up' : `${all - up} down`;
   return h('.tiles',
+    usableTiles(),
+    tile('Volumes', count(volumes.all), ` (${count(volumes.attached)} attached)`,
+      [h('p', `${bytes(volumes.size)} provisioned`), h('p', several(volumes.snapshots, 'snapshot'))]),
+    tile('Raw space', cluster.quorum ? bytes(space.used) : '?', ' used', `of ${bytes(space.capacity)}, all copies counted`),
     tile('Nodes', count(nodes.up), ` of ${nodes.all}`, missing(nodes)),
     tile('Disks', count(disks.up), ` of ${count(disks.all)}`, missing(disks)),
     drives?.all > 0 && tile('Drives', count(drives.all), `, ${count(drives.direct)} direct`,
       drives.disksUnknown ? `health not known for ${several(drives.disksUnknown, 'disk')}`
-        : drives.highestWearPercent === null ? 'none tells its wear' : `highest wear ${drives.highestWearPercent} %`),
-    tile('Disk sets whole', count(sets.all - sets.degraded), ` of ${count(sets.all)}`,
-      sets.waiting ? `${count(sets.waiting)} do not serve` : 'all serve'),
-    bands?.all > 0 && tile('Bands whole', count(bands.all - bands.degraded), ` of ${count(bands.all)}`,
-      bands.down ? `${count(bands.down)} have too few columns`
-        : bands.stands ? `all stand ${several(bands.stands, 'more loss', 'more losses')}` : `${count(bands.noSpare)} stand no more loss`),
-    tile('Volumes', count(volumes.all), '', `${count(volumes.attached)} attached, ${several(volumes.snapshots, 'snapshot')}`),
-    tile('Space used', cluster.quorum ? bytes(space.used) : '?', ` of ${bytes(space.capacity)}`, `${bytes(volumes.size)} provisioned`));
+        : drives.highestWearPercent === null ? 'wear not reported' : `highest wear ${drives.highestWearPercent} %`),
+    tile('Fully replicated', intact(sets), ' %',
+      sets.waiting ? 'some data is unavailable' : 'all data is available'),
+    bands?.all > 0 && tile('With full parity', intact(bands), ' %',
+      bands.down ? 'some data is unavailable'
+        : bands.stands ? `tolerates ${several(bands.stands, 'more failure')}` : 'tolerates no more failure'));
 }
 
 // When each recovery was first seen, and how far it was then.
@@ -116,18 +119,17 @@ function erasureTable(templates) {
     { title: 'Scheme', cell: ({ erasure }) => erasure.scheme.replace('>none', ', being undone') },
     figure('Coded', 'codedPercent', percent => `${percent} %`),
     figure('Raw per byte', 'rawPerByte', String),
-    figure('Warm', 'warm', bytes),
+    figure('Recently written', 'warm', bytes),
     figure('Wasted', 'wasted', bytes),
-    figure('Stands', 'stands', losses => several(losses, 'loss', 'losses')),
+    figure('Tolerates', 'stands', losses => several(losses, 'failure')),
     { title: 'Waits for', class: 'wide', cell: ({ erasure }) => erasure.waits || 'nothing' },
   ], templates, row => row.name);
 }
 
 function templateTable(templates) {
-  const percent = ({ stored }) => stored.capacity ? 100 * (1 - stored.free / stored.capacity) : 0;
   return templates.length === 0 ? empty('There is no template yet.') : table([
     { title: 'Template', cell: row => h('a', { href: `#/volumes?match=${encodeURIComponent(row.name)}` }, row.name) },
-    { title: 'Fill', class: 'wide', cell: row => bar(percent(row), fillTone(percent(row))) },
+    { title: 'Fill', class: 'wide', cell: row => bar(fillOf(row), fillTone(fillOf(row))) },
     { title: 'Copies', class: 'number', cell: row => row.replication },
     { title: 'Volumes', class: 'number', cell: row => count(row.volumesCount) },
     { title: 'Provisioned', class: 'number', cell: row => bytes(row.volumesSize) },
@@ -147,27 +149,27 @@ function systemCard({ members }, stale) {
     { title: 'Health', cell: row => badge(...look(row)) },
     { title: 'Worst finding', class: 'wide', cell: row => summaryOf(row)?.warnings?.[0]?.text ?? '' },
     figure('Nodes up', ({ nodes }) => `${nodes.up} of ${nodes.all}`),
-    figure('Used', ({ space }) => `${bytes(space.used)} of ${bytes(space.capacity)}`),
+    figure('Raw space used', ({ space }) => `${bytes(space.used)} of ${bytes(space.capacity)}`),
     figure('Volumes', ({ volumes }) => count(volumes.all)),
   ], members, row => row.clusterId), commands('sp-system list'));
 }
 
 export function overview() {
   const status = whileAgreed(statusFeed()), layout = whileAgreed(layoutFeed());
-  const templates = feed('templates', 'VolumeTemplatesStatus', undefined, 30);
+  const templates = templatesFeed();
   const coded = templates.data?.filter(row => row.erasure) ?? [];
   return [
     healthCard(),
     status.data && h('.known', { class: status.stale && 'stale' }, tiles(status.data)),
     status.data?.system && systemCard(status.data.system, status.stale),
     card('load', 'Load', rangeButtons(), curves('cluster', '', ['iops', 'bytes', 'latency'])),
+    card('space', 'Usable space by template', h('span.dim', 'templates on the same disks share their free space'),
+      known(templates, templateTable),
+      curves('cluster', '', ['space'], true), commands('sp-template list', 'sp-volume space')),
     card('nodes', 'Nodes and disks', null,
       known(layout, ({ nodes }) => h('ul.nodes', nodes.map(node => nodeRow(node, layout.stale)))),
       commands('sp-node list', 'sp-disk list')),
     tasksCard(status),
-    card('space', 'Space by template', h('span.dim', 'for one copy'),
-      known(templates, templateTable),
-      curves('cluster', '', ['space'], true), commands('sp-template list', 'sp-volume space')),
     tenantsCard(),
     coded.length > 0 && card('erasure', 'Erasure coding', null, known(templates, () => erasureTable(coded)),
       commands('sp-template status')),

@@ -7,6 +7,7 @@ import { command, empty } from './parts.js';
 
 const ranges = [['5 min', 300], ['1 hour', 3600], ['7 days', 7 * 86400], ['2 years', 730 * 86400]];
 let range = { seconds: Number(sessionStorage.getItem('range')) || ranges[0][1] };
+let isLive = false;  // no database answers, so there are only the last minutes
 const plots = new Map();  // by element
 const pointed = new Map();  // by curve: the index under the pointer
 
@@ -20,14 +21,39 @@ function choose(wanted) {
   redraw();
 }
 
-export const rangeButtons = () => h('.choices', { role: 'group', 'aria-label': 'Range of time' },
+export const rangeButtons = () => isLive ? h('span.dim', 'live, up to 5 minutes') : h('.choices', { role: 'group', 'aria-label': 'Range of time' },
   ranges.map(([text, seconds]) => h('button', {
     id: `range-${seconds}`, type: 'button', onclick: () => choose({ seconds }),
     'aria-pressed': String(!range.to && range.seconds === seconds),
   }, text)));
 
-export const seriesFeed = (what, of, every = 3) => feed(`${what} ${of}`, 'SpSeries',
-  { what, of, ...range, points: 720 }, range.to || range.seconds > 3600 ? 60 : every, 'curves');
+// The measuring begins when somebody looks. The first values would hardly show in five minutes.
+function dropEmptyStart(live) {
+  const stepsLeast = 30;
+  const firsts = live.lines.map(({ values }) => values.findIndex(value => value !== null)).filter(at => at >= 0);
+  const steps = Math.min(...firsts, live.count - stepsLeast);
+  for (const { values } of live.lines) values.splice(0, steps);
+  return Object.assign(live, { from: live.from + steps * live.step, count: live.count - steps });
+}
+
+export function seriesFeed(what, of, every = 3) {
+  const one = feed(`${what} ${of}`, 'SpSeries', { what, of, ...range, points: 720 },
+    isLive ? 2 : range.to || range.seconds > 3600 ? 60 : every, 'curves');
+  if (one.data) isLive = Boolean(one.data.live);
+  if (!one.data?.live) return one;
+  range = { seconds: ranges[0][1] };
+  return { ...one, data: dropEmptyStart(one.data.live), whyLive: one.data.missing };
+}
+
+export function liveNote({ data, whyLive }) {
+  if (!whyLive || !seesCluster()) return null;
+  const { silent } = data, namesMax = 5;
+  const names = silent.slice(0, namesMax).join(', ') + (silent.length > namesMax ? ` and ${silent.length - namesMax} more` : '');
+  return h('.live',
+    silent.length > 0 && h('p.outcome.warning', `The load of ${names} is missing, because the service sp-stat does not answer there.`),
+    h('.commands', h('span.dim', { title: whyLive }, 'Monitoring is not set up on this node, or is stopped. For history and alarms, see'),
+      command('man sp-monitoring')));
+}
 
 // Without a value in the last steps there is none to tell.
 export const latest = values => values.slice(-4).findLast(value => value !== null);
@@ -51,7 +77,7 @@ function optionsOf(data, what) {
     },
     highlightCallback: (event, x, points, index) => point(index),
     unhighlightCallback: () => point(undefined),
-    zoomCallback: (from, to) => to - from < (end - data.from) * 1000 &&
+    zoomCallback: (from, to) => !isLive && to - from < (end - data.from) * 1000 &&
       choose({ to: Math.ceil(to / 1000), seconds: Math.max(Math.ceil((to - from) / 1000), 20) }),
   };
 }
@@ -81,14 +107,14 @@ function stepByKey(event, data, what) {
 
 // Why a feed of `seriesFeed` has no curves, or nothing.
 export function whyNone({ data, error }) {
-  if (error) return empty(h('p', `No curves: ${error.message}.`));
-  if (data?.missing && !seesCluster()) return empty('No curves are available here.');
-  return data?.missing && empty(h('p', `No curves: ${data.missing}.`),
-    h('p', 'Turn the series on, or open this page on the node that has them.'), command('man sp-monitoring'));
+  if (error) return empty(h('p', `No graphs: ${error.message}.`));
+  if (data?.missing && !seesCluster()) return empty('No graphs are available here.');
+  return data?.missing && empty(h('p', `No graphs: ${data.missing}.`),
+    h('p', 'Set up monitoring, or open this page on a node that has it.'), command('man sp-monitoring'));
 }
 
 export const noDygraphs = () => !Dygraph &&
-  empty(h('p', 'No curves: dygraphs is not installed on the node of this page.'), command('apt-get install libjs-dygraphs'));
+  empty(h('p', 'No graphs: dygraphs is not installed on the node of this page.'), command('apt-get install libjs-dygraphs'));
 
 export function figure(title, what, one) {
   const { data } = one, index = pointed.get(what);
@@ -101,7 +127,7 @@ export function figure(title, what, one) {
     h('figcaption', h('h3', title), drawn && index !== undefined && h('span.dim', time(data.from + index * data.step))),
     h('.legend', drawn && data.lines.map((line, i) =>
       h('span', { class: `line-${i % 8}` }, h('span.cut', line.name), h('b', valueOf(line))))),
-    !drawn ? h('.blank', data ? 'Nothing was measured in this time' : 'Asking…') : h('.plot', {
+    !drawn ? h('.blank', !data ? 'Asking…' : one.whyLive ? 'No I/O measured yet' : 'Nothing was measured in this time') : h('.plot', {
       tabindex: 0, role: 'img', 'aria-label': `${title}; the arrow keys go through the values`,
       onkeydown: event => stepByKey(event, data, what),
       onblur: () => pointed.delete(what),
@@ -116,5 +142,7 @@ export function curves(subject, of, kinds, quiet) {
   if (!Dygraph) return !quiet && noDygraphs();
   const all = kinds.map(kind => [titles[kind], `${subject}.${kind}`, seriesFeed(`${subject}.${kind}`, of)]);
   const why = all.map(([, , one]) => whyNone(one)).find(Boolean);
-  return why ? !quiet && why : h('.curves', { class: `of-${kinds.length}` }, all.map(one => figure(...one)));
+  const [[, , first]] = all;
+  if (quiet && (why || first.whyLive || !first.data)) return null;
+  return why || [h('.curves', { class: `of-${kinds.length}` }, all.map(one => figure(...one))), liveNote(first)];
 }

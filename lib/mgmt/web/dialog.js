@@ -12,6 +12,8 @@
 //   command      the same as a command line
 //   done(answer) the sentence that reports the success
 //   next(answer) optional: the address of the view that follows
+//   follow()     optional: returns the change that is opened next, if any
+//   remark       optional: what the person may not expect
 //   warning      optional: what the change destroys or puts at risk
 //   typed        optional: a name that the person must type to confirm the change
 import { may } from './access.js';
@@ -25,6 +27,7 @@ let shown = null;  // {change, values, busy, complaint}
 let outcome = null;  // {tone, text, path}
 
 function open(change) {
+  closeDialog();
   shown = { change, values: { confirmation: '', ...change.values } };
   outcome = null;
   redraw();
@@ -58,11 +61,12 @@ function setValue(name, value) {
 const labelled = (name, label, control, hint) => h('.field', { key: name },
   h('label', { for: `field-${name}` }, label), control, hint && h('p.dim', { id: `hint-${name}` }, hint));
 
-export const textField = (name, label, hint) => labelled(name, label, h('input', {
-  'id': `field-${name}`, 'type': 'text', 'value': shown.values[name], 'autocomplete': 'off',
+const inputField = type => (name, label, hint) => labelled(name, label, h('input', {
+  'id': `field-${name}`, type, 'value': shown.values[name], 'autocomplete': type === 'text' ? 'off' : 'new-password',
   'autocapitalize': 'off', 'spellcheck': 'false', 'aria-describedby': hint ? `hint-${name}` : null,
   'oninput': event => setValue(name, event.target.value),
 }), hint);
+export const textField = inputField('text'), secretField = inputField('password');
 
 // `choices` are pairs of value and text. The first is chosen unless the value is one of the others.
 export function choiceField(name, label, choices) {
@@ -119,6 +123,8 @@ async function send(dialog, plan) {
     if (shown === dialog) {
       closeDialog();
       if (plan.next) location.hash = plan.next(answer);
+      const following = plan.follow?.();
+      if (following) open(following);
     }
     const notes = [answer.note, ...answer.troubles ?? []].filter(Boolean).map(note => `Note: ${note}.`);
     report(notes.length > 0 ? 'warning' : 'ok', [plan.done(answer), ...notes].join(' '));
@@ -153,6 +159,7 @@ export function drawDialog() {
   update(element, [h('form', { onsubmit: submit },
     h('h2', { id: 'dialog-title' }, change.title),
     h('.fields', fields,
+      plan?.remark && h('p.outcome.warning', { id: 'remark', role: 'status' }, plan.remark),
       plan?.warning && h('p.outcome.warning', { id: 'warning', role: 'alert' }, plan.warning),
       plan?.typed && textField('confirmation', ['To confirm, type ', h('b', plan.typed)]),
       h('p.outcome.critical', { id: 'refusal', role: 'alert' }, complaint)),

@@ -1,43 +1,52 @@
 // The changes that export a volume over NVMe/TCP or iSCSI, and end that; see dialog.js.
 import { feed } from './api.js';
 import { checkUnchanged, idOf } from './changes.js';
-import { choiceField, flagField, listField } from './dialog.js';
+import { choiceField, flagField, listField, offer, offers } from './dialog.js';
 import { h } from './dom.js';
 import { shell, withOptions } from './format.js';
 import { Mistake } from './input.js';
 import { known } from './parts.js';
-
-const protocols = { nvmf: 'NVMe/TCP', iscsi: 'iSCSI' };
+import { addGroup, addHost, addPortal, protocols, serviceHint } from './targets.js';
 
 const hasHosts = present => Boolean(present) && (present.allHosts || present.hosts.length > 0);
 
 // An export has one group and one right to write for all its hosts, so further hosts get the same.
-function exportFields(present, values, allGroups, allHosts) {
+function exportFields(present, values, allGroups, allHosts, back) {
   const groups = allGroups.filter(group => !present?.group || group.name === present.group);
-  if (groups.length === 0) return h('p', 'There is no target group. An administrator creates one with sp-target add-group.');
+  const groupOffer = !present?.group && offer('SpTargetGroupAdd', 'add-group', 'Create a target group', () => addGroup(back));
+  if (groups.length === 0) {
+    return [h('p', 'An export needs a target group with a portal, and a host. There is no target group yet.'),
+      offers(groupOffer) || h('p', 'An administrator creates one with sp-target add-group.')];
+  }
   const groupField = choiceField('group', 'Target group',
     groups.map(({ name, protocol }) => [name, `${name} (${protocols[protocol]})`]));
-  const { protocol } = groups.find(group => group.name === values.group);
+  const chosen = groups.find(group => group.name === values.group), { protocol } = chosen;
+  const hostOffer = offer('SpTargetHostAdd', 'add-host', 'Add a host', () => addHost(back));
   const hosts = allHosts.filter(host => host.protocol === protocol && !present?.hosts.includes(host.name));
   return [
     groupField,
+    chosen.portals.length === 0 && h('p.outcome.warning', 'No node has a portal of this group, so hosts cannot connect yet.'),
+    hostOffer && serviceHint(chosen),
     listField('hosts', 'Hosts', hosts.map(host => host.name)),
-    hosts.length === 0 && h('p.dim', `There is no further ${protocols[protocol]} host. An administrator adds one with sp-target add-host.`),
+    hosts.length === 0 && h('p.dim', `There is no further ${protocols[protocol]} host.`, !hostOffer && ' An administrator adds one with sp-target add-host.'),
     hasHosts(present) ? h('p', `Like the present hosts, these may ${present.readOnly ? 'only read' : 'read and write'}.`)
       : flagField('readOnly', 'Read-only'),
+    offers(hostOffer, offer('SpTargetPortalAdd', 'add-portal', 'Add a portal', () => addPortal(chosen.name, back)), groupOffer),
   ];
 }
 
-export function exportVolume(volume) {
+// `earlier`: the values from before the dialog was left to set something up.
+export function exportVolume(volume, earlier) {
   const [present] = volume.exports;
   return {
     title: `Export ${volume.name}`,
     verb: 'Export',
-    values: { hosts: [], readOnly: Boolean(present?.readOnly) },
+    values: { hosts: [], readOnly: Boolean(present?.readOnly), ...earlier },
     form(values) {
       const groups = feed('target groups', 'SpTargetGroups', undefined, 5);
       const hosts = feed('target hosts', 'SpTargetHosts', undefined, 5);
-      return known(groups.data ? hosts : groups, () => exportFields(present, values, groups.data, hosts.data));
+      const back = added => exportVolume(volume, { ...values, ...added, hosts: [...values.hosts, ...added.hosts ?? []] });
+      return known(groups.data ? hosts : groups, () => exportFields(present, values, groups.data, hosts.data, back));
     },
     check: () => checkUnchanged('Volume', volume),
     plan({ group, hosts, readOnly }) {

@@ -39,16 +39,16 @@ export function health() {
     ...care.data ? careFindings(care.data) : [],
   ];
   if (care.error && status.data?.cluster.quorum && !status.stale)
-    findings.push({ severity: 'unknown', text: `how care and sites stand is not known: ${care.error.message}`, fix: 'sp-vcctl status' });
+    findings.push({ severity: 'unknown', text: `the state of recovery points and replication is not known: ${care.error.message}`, fix: 'sp-vcctl status' });
   const order = ['critical', 'warning', 'unknown', 'note'];
   findings.sort((a, b) => order.indexOf(a.severity) - order.indexOf(b.severity));
   const worst = findings[0]?.severity, asking = !status.data || (!care.data && !care.error);
   const [tone, word, sentence] =
     status.stale ? ['unknown', 'Unknown', 'How the cluster is doing is not known']
       : worst === 'critical' ? ['critical', 'Critical', 'Something needs you at once']
-        : worst === 'warning' ? ['warning', 'Warning', 'Volumes serve, but something needs a look']
+        : worst === 'warning' ? ['warning', 'Warning', 'Volumes are available, but something needs a look']
           : asking ? ['unknown', 'Unknown', 'Asking…']
-            : worst === 'unknown' ? ['unknown', 'Unknown', 'Volumes serve, but not all is known']
+            : worst === 'unknown' ? ['unknown', 'Unknown', 'Volumes are available, but not all is known']
               : ['ok', 'Healthy', 'All is well'];
   return { tone, word, sentence, findings };
 }

@@ -8,6 +8,7 @@ import { closeDialog, drawDialog, forgetOutcome, lastOutcome } from './dialog.js
 import { h, update } from './dom.js';
 import { span, time } from './format.js';
 import { health, layoutFeed, statusFeed } from './health.js';
+import { hostList } from './hosts.js';
 import { badge, command, empty, place } from './parts.js';
 import { snapshotList } from './snapshots.js';
 import { trashList } from './trash.js';
@@ -19,8 +20,9 @@ const allowedTabs = () => [
   may('GET SpVolumesPage') && ['volumes', 'Volumes'],
   may('GET SnapshotsList') && ['snapshots', 'Snapshots'],
   may('GET SpVolumesDeleted') && ['trash', 'Trash'],
+  may('GET SpHostsList') && ['hosts', 'Hosts'],
   seesCluster() && ['slow', 'Slow volumes'],
-  may('GET SpCare') && ['care', 'Care and sites'],
+  may('GET SpCare') && ['care', 'Backup'],
   may('GET SpAudit') && ['audit', 'Audit log'],
 ].filter(Boolean);
 // Each with the tab that it belongs to.
@@ -28,7 +30,7 @@ const views = new Map([
   ['', [overview, '']], ['disk', [oneDisk, '']], ['volumes', [volumeList, 'volumes']],
   ['volume', [oneVolume, 'volumes']], ['slow', [slowVolumes, 'slow']], ['care', [careOverview, 'care']],
   ['entity', [oneEntity, 'care']], ['snapshots', [snapshotList, 'snapshots']], ['trash', [trashList, 'trash']],
-  ['audit', [auditLog, 'audit']],
+  ['audit', [auditLog, 'audit']], ['hosts', [hostList, 'hosts']],
 ]);
 const nowhere = () => empty('The page has no such view.');
 const notAllowed = () => empty(whoFeed().data ? 'This token may not see this view.' : 'Asking…');
@@ -50,14 +52,25 @@ function changeTheme() {
 }
 
 const logo = () => h('img', { src: 'web/icon.svg', alt: '', width: 28, height: 28 });
+const encryptedPage = () => `https://${location.hostname}:${location.port || 80}${location.pathname}${location.search}${location.hash}`;
 const notEncrypted = () => !isSecureContext &&
   h('p.dim', { id: 'plain' }, 'This connection is not encrypted: the network sees the token. ',
-    h('a', { href: `https://${location.hostname}:${location.port || 80}${location.pathname}${location.hash}` }, 'Use HTTPS'), '.');
+    h('a', { href: encryptedPage() }, 'Use HTTPS'), '.');
+
+// A cluster that requires TLS would refuse the token, but only after the network has seen it.
+async function turnsToHttps() {
+  if (location.protocol !== 'http:') return false;
+  const answer = await fetch('tls', { cache: 'no-store' }).catch(() => { throw new Error(`${location.host} does not answer`); });
+  const { required } = await answer.json().catch(() => ({}));
+  if (required) location.replace(encryptedPage());
+  return required;
+}
 
 async function signIn(event) {
   event.preventDefault();
   const field = document.getElementById('token'), token = field.value.trim();
   try {
+    if (await turnsToHttps()) return;
     session.complaint = /^[!-~]+$/.test(token) ? '' : 'This is not a token.';  // no header can hold it
     if (!session.complaint) session.set(await ask('SpWhoAmI', undefined, { token, patience: 15 }) && token);
   } catch (error) {
@@ -145,6 +158,7 @@ keepDrawing(() => {
   asksForToken = !session.token;
 });
 
+turnsToHttps().catch(() => {});  // signIn() asks again
 prefersDark.onchange = redraw;
 onhashchange = () => { closeDialog(); redraw(); scrollTo(0, 0); };
 onkeydown = event => {

@@ -2,6 +2,7 @@
 import { may, owns } from './access.js';
 import { feed } from './api.js';
 import { cloneSnapshot, deleteSnapshot, idOf } from './changes.js';
+import { fullTitleOf, subtitleOf, titleOf } from './clouds.js';
 import { offer, offers } from './dialog.js';
 import { h } from './dom.js';
 import { bytes, time } from './format.js';
@@ -23,10 +24,10 @@ function volumeOf(row) {
 }
 
 function snapshotTable(snapshots, query) {
-  const page = pageOf([...snapshots].reverse(), query, row => `${row.name} ${idOf(row)} ${row.onVolume}`);
+  const page = pageOf([...snapshots].reverse(), query, row => `${fullTitleOf(row)} ${idOf(row)} ${row.onVolume}`);
   if (page.total === 0) return empty(snapshots.length > 0 ? 'No snapshot has all of these words.' : 'There is no snapshot.');
   const columns = [
-    { title: 'Name', class: 'wide', cell: row => [row.name, isOfPoint(row) && h('p.dim', 'part of a recovery point')] },
+    { title: 'Name', class: 'wide', cell: row => [titleOf(row), subtitleOf(row), isOfPoint(row) && h('p.dim', 'part of a recovery point')] },
     { title: 'Volume', class: 'name', cell: volumeOf },
     { title: 'Size', class: 'number', cell: row => bytes(row.size) },
     { title: 'Taken', class: 'number', cell: row => time(row.creationTimestamp) },

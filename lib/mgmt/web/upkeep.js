@@ -101,8 +101,8 @@ function drainFacts(drain) {
   const isPaused = drain.softEject === 'paused';
   return facts([
     ['State', drain.empty ? badge('ok', 'empty') : badge('note', isPaused ? 'paused' : 'draining')],
-    ['Disk sets left', count(drain.setsLeft)],
-    ['Columns left', drain.columnsLeft > 0 && count(drain.columnsLeft)],
+    ['Replicated parts left', count(drain.setsLeft)],
+    ['Erasure-coded parts left', drain.columnsLeft > 0 && count(drain.columnsLeft)],
     ['Data left', bytes(drain.bytesLeft)],
     ['Time left', !isPaused && drain.secondsLeft > 0 && `about ${span(drain.secondsLeft)}`],
   ]);

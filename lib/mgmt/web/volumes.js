@@ -1,12 +1,14 @@
 // The list of volumes, one volume, and those that are slow.
 import { may, maySetLimits, seesCluster } from './access.js';
 import { askAllAgain, feed, lastAnswer, post } from './api.js';
+import { attachVolume, computerName, detachVolume, deviceAttachments } from './attach.js';
 import {
   cloneSnapshot, cloneVolume, createVolume, deleteSnapshot, deleteVolume, idOf, limitVolume, resizeVolume,
   revertVolume, snapshotName,
 } from './changes.js';
+import { otherTags, purposeOf, subtitleOf, tagList, titleOf } from './clouds.js';
 import { diskTile } from './cluster.js';
-import { curves, figure, latest, noDygraphs, rangeButtons, seriesFeed, whyNone } from './curves.js';
+import { curves, figure, latest, liveNote, noDygraphs, rangeButtons, seriesFeed, whyNone } from './curves.js';
 import { offer, offers } from './dialog.js';
 import { h } from './dom.js';
 import { exportVolume, unexportVolume } from './exports.js';
@@ -15,27 +17,28 @@ import { layoutFeed } from './health.js';
 import {
   Action, badge, card, commands, empty, facts, heading, known, link, pager, paging, search, setQuery, table,
 } from './parts.js';
+import { cancelMove, moveVolume, renameVolume } from './placing.js';
+import { storedOf } from './space.js';
 import { quotaTiles } from './tenant.js';
 
 const tones = { 'up': 'ok', 'moving': 'note', 'degraded': 'warning', 'read-only': 'critical', 'down': 'critical' };
 const stateOf = (volume, stale) => stale ? badge('unknown', 'unknown') : badge(tones[volume.state], volume.state);
-const nodeName = id => (seesCluster() && layoutFeed().data?.nodes.find(node => node.id === id)?.name) ||
-  `${id > 63 ? 'host' : 'node'} ${id}`;
-const tagsOf = ({ tags }) => Object.keys(tags).length > 0 &&
-  h('span.tags', Object.entries(tags).map(([name, value]) => h('span.tag', `${name}=${value}`)));
-const volumeLink = name => h('a', { href: link('volume', name) }, name);
+const volumeLink = (name, text = name) => h('a', { href: link('volume', name) }, text);
 
 export function volumeList({ query }) {
   const order = { sort: query.get('sort') || 'name', descending: query.has('descending') };
   const list = feed('volumes', 'SpVolumesPage', { ...paging(query), ...order }, 3);
   const hasTenants = seesCluster() && list.data?.rows.some(row => row.tenant);
+  const stored = storedOf(list.data?.rows ?? []);
   const columns = [
-    { title: 'Name', sort: 'name', class: 'wide', cell: row => [volumeLink(row.name), tagsOf(row)] },
+    { title: 'Name', sort: 'name', class: 'wide', cell: row => [volumeLink(row.name, titleOf(row)), tagList(otherTags(row)), subtitleOf(row)] },
     { title: 'State', sort: 'state', cell: row => stateOf(row, list.stale) },
     { title: 'Size', sort: 'size', class: 'number', cell: row => bytes(row.size) },
+    { title: 'Stored', class: 'number', cell: row => stored(row, 'storedSize') },
+    { title: 'In snapshots', class: 'number', cell: row => stored(row, 'snapshotsStoredSize') },
     { title: 'Template', sort: 'template', class: 'name', cell: row => row.templateName },
     ...hasTenants ? [{ title: 'Tenant', class: 'name', cell: row => row.tenant || '–' }] : [],
-    { title: 'Attached', sort: 'attached', class: 'name', cell: row => row.attachments.map(one => nodeName(one.node)).join(', ') || '–' },
+    { title: 'Attached', sort: 'attached', class: 'name', cell: row => row.attachments.map(one => computerName(one.node)).join(', ') || '–' },
     { title: 'Created', sort: 'created', class: 'number', cell: row => time(row.creationTimestamp).slice(0, 10) },
   ];
   const { total, all } = list.data ?? {};
@@ -46,31 +49,34 @@ export function volumeList({ query }) {
       search('Search names, tags, templates', paging(query).match),
       known(list, page => page.total === 0 ? empty(all ? 'No volume has all of these words.' : 'There is no volume yet.')
         : [table(columns, page.rows, row => row.globalId, order), pager(page)]),
-      commands('sp-volume list')),
+      commands('sp-volume list', 'sp-volume space')),
   ];
 }
 
 function usersCard(one) {
   const rowsOf = ({ attachments, exports, share }) => [
     ...attachments.map(row => ({
-      how: `Client ${row.client}, ${row.rights === 'ro' ? 'read-only' : 'read and write'}`, node: nodeName(row.node),
+      how: `Client ${row.client}, ${row.rights === 'ro' ? 'read-only' : 'read and write'}`, node: computerName(row.node),
       where: row.device, state: badge({ ready: 'ok', gone: 'warning' }[row.state] ?? 'note', row.state),
     })),
     ...exports.map(row => ({
       how: `Export by ${row.protocol || 'no group'} to ${row.allHosts ? 'all hosts' : row.hosts.join(', ') || 'no host'}`,
-      node: row.owner && nodeName(row.node), where: `${row.name} at ${row.addresses.join(', ') || 'no address'}`,
+      node: row.owner && computerName(row.node), where: `${row.name} at ${row.addresses.join(', ') || 'no address'}`,
       state: row.serving ? badge('ok', 'served') : badge('critical', 'not served'),
     })),
     ...share ? [{ how: 'Share by NFS', where: share }] : [],
   ];
+  const mayAttach = may('GET ServicesList');
   const buttons = offers(
+    mayAttach && offer('VolumesReassignWait', 'attach', 'Attach', () => attachVolume(one.data)),
+    mayAttach && deviceAttachments(one.data).length > 0 && offer('VolumesReassignWait', 'detach', 'Detach', () => detachVolume(one.data)),
     !one.data.share && offer('SpTargetExport', 'export', 'Export to hosts', () => exportVolume(one.data)),
     one.data.exports.length > 0 && offer('SpTargetUnexport', 'unexport', 'End export', () => unexportVolume(one.data)));
   return card('users', 'Attachments and exports', buttons, known(one, volume => {
     const rows = rowsOf(volume);
-    return rows.length === 0 ? empty('Nobody has it attached.') : table([
-      { title: 'How', class: 'name', cell: row => row.how }, { title: 'Node', class: 'name', cell: row => row.node || '–' },
-      { title: 'Where', class: 'name', cell: row => row.where || '–' }, { title: 'State', cell: row => row.state ?? '–' },
+    return rows.length === 0 ? empty('It is neither attached nor exported.') : table([
+      { title: 'Access', class: 'name', cell: row => row.how }, { title: 'Computer', class: 'name', cell: row => row.node || '–' },
+      { title: 'Device or address', class: 'name', cell: row => row.where || '–' }, { title: 'State', cell: row => row.state ?? '–' },
     ], rows, row => row.how);
   }), commands('sp-attach --list', one.data.exports.length > 0 && 'sp-target exports', one.data.share && 'sp-share list'));
 }
@@ -116,15 +122,24 @@ function placesCard(one) {
   const layout = layoutFeed();
   const tilesOf = volume => (layout.data?.nodes ?? []).flatMap(node => node.disks.map(disk => {
     const there = volume.disks.find(({ id }) => id === disk.id);
-    return there && diskTile(disk, layout.stale || one.stale, `${node.name}, ${several(there.objects, 'object')}`);
+    return there && diskTile(disk, layout.stale || one.stale, node.name);
   }));
-  return card('places', 'Where it lies', null, known(one, volume => h('.disks.padded', tilesOf(volume))),
+  return card('places', 'Disks', null, known(one, volume => h('.disks.padded', tilesOf(volume))),
     commands(shell('sp-volume info', one.data.name)));
 }
+
+// The state is also "moving" while the cluster balances its disks.
+const moveOf = volume => volume.state !== 'up' && may('GET SpVolumesMoving') &&
+  feed('moves', 'SpVolumesMoving', undefined, 2).data?.find(({ globalId }) => globalId === volume.globalId);
+const moveText = move => move &&
+  [`${move.templateName}, ${Math.floor(100 * move.copied / move.size)} % copied`, move.waitsFor && h('p.dim', move.waitsFor)];
 
 const volumeOffers = volume => offers(
   offer('VolumeUpdate', 'resize', 'Resize', () => resizeVolume(volume)),
   maySetLimits() && offer('VolumeUpdate', 'limits', 'Set limits', () => limitVolume(volume)),
+  offer('VolumeUpdate', 'rename', 'Rename', () => renameVolume(volume)),
+  moveOf(volume) ? offer('SpVolumeMoveCancel', 'cancel-move', 'Stop the move', () => cancelMove(volume))
+    : offer('SpVolumeMove', 'move', 'Move', () => moveVolume(volume)),
   offer('VolumeCreate', 'clone', 'Clone', () => cloneVolume(volume)),
   offer('VolumeDelete', 'delete', 'Delete', () => deleteVolume(volume)));
 
@@ -141,15 +156,17 @@ export function oneVolume({ name: asked, query }) {
     const sameName = h('a', { href: `#/volumes?match=${encodeURIComponent(name)}` }, 'Search for its name');
     return [heading(name, ['#/volumes', 'Volumes']), card('volume', 'The volume', null, empty('This volume was deleted.', sameName))];
   }
+  const stored = storedOf(there ? [one.data] : []);
   const limit = (volume, value, text) => value !== '-' && text(value) + (volume.limitType === 'perGiB' ? ' for each GiB' : '');
   return [
-    heading(name, ['#/volumes', 'Volumes'], there && stateOf(one.data, one.stale), there && volumeOffers(one.data)),
+    heading(there ? titleOf(one.data) : name, ['#/volumes', 'Volumes'], there && stateOf(one.data, one.stale), there && volumeOffers(one.data)),
     card('volume', 'The volume', null, known(one, volume => facts([
-      ['Size', bytes(volume.size)], ['Template', volume.templateName], ['Copies', volume.replication],
+      ['Size', bytes(volume.size)], ['Stored', stored(volume, 'storedSize')], ['Stored in snapshots', stored(volume, 'snapshotsStoredSize')],
+      ['Used by', purposeOf(volume)], ['Template', volume.templateName], ['Moving to', moveText(moveOf(volume))], ['Copies', volume.replication],
       ['Created', time(volume.creationTimestamp)], ['Id', idOf(volume)], ['Tenant', volume.tenant],
       ['Operations a second, at most', limit(volume, volume.iops, count)],
       ['Throughput, at most', limit(volume, volume.bw, inUnit['bytes/s'])],
-      ['Operations a second, at least', volume.guaranteedIops && count(volume.guaranteedIops)], ['Tags', tagsOf(volume)],
+      ['Operations a second, at least', volume.guaranteedIops && count(volume.guaranteedIops)], ['Tags', tagList(Object.entries(volume.tags))],
     ])), there && commands(shell('sp-volume show', name))),
     there && [
       may('GET SpSeries') && card('load', 'Load', rangeButtons(), curves('volume', idOf(one.data), ['iops', 'bytes', 'latency'])),
@@ -199,7 +216,7 @@ export function slowVolumes({ query }) {
   return [
     heading('Slow volumes'),
     card('load', 'The slowest at the end, and the highest peaks', rangeButtons(),
-      whyNone(one) || noDygraphs() || h('.curves.tall', figure('Mean latency of reads and writes', 'volumes.slowest', one))),
+      whyNone(one) || noDygraphs() || h('.curves.tall', figure('Mean latency of reads and writes', 'volumes.slowest', one)), liveNote(one)),
     !whyNone(one) && card('slow', 'Since when', h('.beside', h('span.dim', 'Slow is more than'), choices),
       known(one, data => slowTable(data, over / 1000, one.stale) || empty('No volume has read or written in this time.')),
       commands('sp-top volumes --sort latency')),
