@@ -170,6 +170,7 @@ TEST_CASE(
   options.volume_bytes = 256u << 20;
   options.log_bytes = 192 * 4096;
   options.serve.recovery_objects = options.serve.recovery_blocks = 1;
+  options.serve.recovery_batch_objects = 1;  // a batch would send the discarded object first
   Rig rig(options);
   const uint64_t discarded = 5 * limits::blocks_per_object;
   for (uint64_t block = 0; block < 300; ++block) REQUIRE(rig.write(block, 10 + block).ok());
