@@ -11,7 +11,7 @@ read_cluster() {
   states=$(rows sp-encrypt status | cut -f4)
   [[ $settings == no* && -e $key_file ]] || hardened=1
   [[ ! $states =~ encrypted|converting|waiting ]] || encrypt=1 encryption=(--encrypt)
-  for disk in $(rows sp-disk list | cut -f1); do in_service[disk]=1; done
+  for disk in $(disks_up); do in_service[disk]=1; done
   other_addresses[own]=$(sp-status --show-config | sed -n "/^\[node\.$own\]/,/^\[/s/^other_addresses = //p" | tr -d '[]" ' | tr , +)
   cp /etc/sp/sp.toml "$stage/before.toml"
 }
@@ -58,6 +58,11 @@ units_to_restart() { # node
     [ -n "${in_service[disk]:-}" ] || ! holds "$1" systemctl -q is-active "sp-serve@$instance" || echo "sp-serve@$instance"
   done < <(planned "drive $1") | sort -u
 }
+check_added_disk() { # node, id, path
+  cell_is '' "$2" 1 sp-disk list ||
+    fail 5 "${name[$1]}: $3 is the path of disk $2, which is down; nothing was changed. To replace that disk, see DISK-DOWN in sp-recovery(7)"
+  check_disk "$@"
+}
 check_addition() { # node
   local status roles
   status=$(cell "$1" 6 sp-node list)
@@ -66,16 +71,16 @@ check_addition() { # node
   ! has "$1" /var/lib/sp/host || fail 5 "${name[$1]} is a host, and cannot be a node too; nothing was changed. See sp-host(8)"
   [ -n "$status" ] || ! has "$1" /var/lib/sp/beacon.log ||
     fail 5 "${name[$1]} has the state of an earlier node; nothing was changed. Stop its services, and empty /var/lib/sp and /etc/sp there"
-  [ "$(cell "$1" 3 sp-node keys)" != revoked ] || fail 5 "${name[$1]} is revoked; nothing was changed. See sp-node-keys(7)"
+  ! cell_is revoked "$1" 3 sp-node keys || fail 5 "${name[$1]} is revoked; nothing was changed. See sp-node-keys(7)"
   ! has_disks "$1" || [[ ${roles:-server} == *server* ]] ||
     fail 5 "${name[$1]} may run no server; nothing was changed. Allow it with: sp-node roles $1 server ${roles//,/ }"
   check_copy "$1"
   [ "$status" = up ] || joining[$1]=1
-  each_new_disk check_disk "$1"
+  each_new_disk check_added_disk "$1"
   [[ $status != up || -z $(units_to_restart "$1") ]] || check_may_stop "$1"
 }
 
-has_enrolled() { [[ $(cell "$1" 3 sp-node keys) =~ ^(enrolled|rotating)$ ]]; }
+has_enrolled() { cell_is 'enrolled|rotating' "$1" 3 sp-node keys; }
 invite_node() {
   local roles=all
   ! is_hypervisor "$1" || roles=client

@@ -4,7 +4,7 @@ host_list=/etc/storpool.conf.d/sp-setup-hosts.conf
 
 host_number() { rows sp-host list | awk -F'\t' -v name="${name[$1]}" '$2 == name { print $1 }'; }
 is_node() { [ "$(node_at "${address[$1]}")" != 0 ]; }
-is_host_up() { [ "$(cell "$1" 3 sp-host list)" = up ]; } # number
+is_host_up() { cell_is up "$1" 3 sp-host list; } # number
 host_file() { echo "$(sp-status --show-config | sed -n '/^\[host\]/,/^\[/s/^state_dir = "\(.*\)"$/\1/p' | grep . || echo /var/lib/sp)/host"; }
 
 check_host() { # server
@@ -37,7 +37,7 @@ join_host() { # server
   [ -n "$number" ] || sp-host add "${name[$1]}" >/dev/null
   number=$(host_number "$1")
   say "${name[$1]}: is host $number"
-  if ! is_host_up "$number" && [[ ! $(cell "$number" 8 sp-host list) =~ ^(enrolled|rotating)$ ]]; then
+  if ! is_host_up "$number" && ! cell_is 'enrolled|rotating' "$number" 8 sp-host list; then
     on "$1" systemctl stop sp-block
     sp-host invite "$number" | feed "$1" sp-host join - >&2
   fi

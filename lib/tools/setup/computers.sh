@@ -46,6 +46,11 @@ put_file() { # computer, path, umask of a new file. A cut connection leaves the 
 
 rows() { "$@" --format=tsv --no-header; }
 cell() { rows "${@:3}" | awk -F'\t' -v key="$1" -v column="$2" '$1 == key { print $column }'; } # first cell of the row, column, command...
+cell_is() { # regular expression, arguments of `cell`: a missing answer does not count as "no"
+  local value
+  value=$(cell "${@:2}") || exit
+  [[ $value =~ ^($1)$ ]]
+}
 setting() { sp-status --show-config | sed -n "s/^$1 = \"\(.*\)\"\$/\1/p"; }
 # Leaves the last output in `said`, and shows it twice a minute.
 retry() { # seconds, command...

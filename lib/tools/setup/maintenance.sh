@@ -2,7 +2,7 @@
 # A node restarts only inside a maintenance. The cluster grants one at a time, and only after its stop check.
 # By its description a repeated command finds the node at which it stopped.
 maintenance_text() { echo "sp-setup --${job/restart/upgrade} on $(uname -n)"; }
-is_in_own_maintenance() { [ "$(cell "$1" 8 sp-node list)" = "$(maintenance_text)" ]; }
+is_in_own_maintenance() { cell_is "$(maintenance_text)" "$1" 8 sp-node list; }
 check_may_stop() { # node
   [ -n "$allow_pause" ] || retry 10 sp-node check-stop "$1" ||
     fail 4 "$said"$'\n'"${name[$1]} must restart; nothing was changed. With too few nodes or copies, --allow-pause lets the volumes wait meanwhile"

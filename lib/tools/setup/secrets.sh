@@ -10,11 +10,12 @@ need_admin() {
 }
 has_named_token() { holds "$1" grep -qs "^[[:space:]\"']*sp_" "$2"; } # computer, file
 give_token() { # computer, file, name, options of sp-token create...
-  local token
+  local token code=0
   if has_named_token "$1" "$2"; then
     # A computer that was removed still has its revoked token.
     [ "$job" != create ] && [[ $(cell "$3" 5 sp-token list) != valid ]] || return 0
-    ! holds "$1" env "SP_TOKEN_FILE=$2" sp-token whoami --timeout 10s >/dev/null 2>&1 || return 0
+    on "$1" env "SP_TOKEN_FILE=$2" sp-token whoami --timeout 10s >/dev/null 2>&1 || code=$?
+    [ "$code" -eq 8 ] || return 0
   fi
   # An earlier run may have stopped before it stored the token.
   token=$(sp-token rotate "$3" --grace 0s 2>/dev/null) || token=$(sp-token create "${@:3}")

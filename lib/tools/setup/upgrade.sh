@@ -49,8 +49,8 @@ stop_upgrade() { # computer, exit code, reason
   say "stopped before the next computer. See \"journalctl -u 'sp-*'\" on ${name[$1]}, repair it, and repeat this command"
   if [ "$job" = upgrade ]; then
     [ "${needs[$1]}" != install ] || say "${name[$1]} had version ${version_of[$1]}"
-    say "to return it to its old packages, run there: $back ./OLD_FILES"
-    say "and then here: sp-setup --restart"
+    say "to return it to its old packages, run there: $back ./OLD_FILES && xargs systemctl restart <$cache/units"
+    [ "$(role_of "$1")" = host ] || say "and then here: sp-node maintenance $1 --end"
   fi
   exit "$2"
 }
@@ -64,7 +64,7 @@ take_turn() { # computer, "node" or "host"
     agent "$1" start ${files_of[$1]}
     say "${name[$1]}: ${needs[$1]/install/installs and restart}s"
     retry "$timeout_s" is_idle "$1" || stop_upgrade "$1" 6 "$said"
-    ! has "$1" "$cache/units" || stop_upgrade "$1" 1 "$(on "$1" tail -n 8 "$cache/log")"
+    ! has "$1" "$cache/unfinished" || stop_upgrade "$1" 1 "$(on "$1" tail -n 8 "$cache/log")"
   fi
   say "${name[$1]}: waits for its services and copies"
   [ -z "$was_up" ] || retry "$timeout_s" sp-setup-plan back "$1" --since "$since" --timeout 10s || stop_upgrade "$1" 6 "$said"
@@ -84,7 +84,7 @@ plan_turns() {
   for computer in "${nodes[@]}" "${hosts[@]}"; do
     ! is_skipped "$computer" || continue
     check_computer "$computer"
-    if has "$computer" "$cache/units" || is_in_own_maintenance "$computer"; then
+    if has "$computer" "$cache/unfinished" || is_in_own_maintenance "$computer"; then
       unfinished+=("$computer")
     elif [ -n "${needs[computer]}" ]; then
       turns+=("$computer")

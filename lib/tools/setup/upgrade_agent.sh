@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154 # upgrade.sh sets `cache`
 # What an upgrade does on each computer. upgrade.sh sends these functions there, so they work with any installed release.
-# The folder `cache` has the packages and the log. Its file `units` exists from the start of the work to its success.
+# The folder `cache` has the packages and the log. Its file `unfinished` exists from the start of the work to its success.
 
 agent_kind() { # of the installed package: deb or rpm
   if [ -n "$(dpkg-query -W -f '${Version}' sp 2>/dev/null)" ]; then echo deb; elif rpm -q sp >/dev/null 2>&1; then echo rpm; fi
@@ -71,7 +71,7 @@ agent_check() { # files...: prints "install", "restart" or nothing
   local said
   agent_choose "$@"
   said=$(agent_install try 2>&1) || { echo "$said" >&2; return 1; }
-  if [ "${#wanted[@]}" -gt 0 ]; then echo install; elif [ -e "$cache/units" ] || agent_is_stale; then echo restart; fi
+  if [ "${#wanted[@]}" -gt 0 ]; then echo install; elif [ -e "$cache/unfinished" ] || agent_is_stale; then echo restart; fi
 }
 agent_work() { # files...
   agent_choose "$@"
@@ -80,12 +80,14 @@ agent_work() { # files...
   xargs -r systemctl reset-failed <"$cache/units" || true
   xargs -r systemctl restart <"$cache/units"
   ! agent_is_stale || { echo "a service still uses a replaced program or library"; return 1; }
-  rm -rf "$cache/units" "$cache/packages"
+  rm -rf "$cache/unfinished" "$cache/packages"
 }
 # systemd runs the work, so a lost connection cannot interrupt it.
 agent_start() { # files...
   mkdir -p "$cache"
   # A service that failed at the last attempt stays in the list.
+  [ -e "$cache/unfinished" ] || rm -f "$cache/units"
+  touch "$cache/unfinished"
   agent_units >>"$cache/units"
   sort -u -o "$cache/units" "$cache/units"
   { agent_script; printf 'exec >%q 2>&1\n' "$cache/log"; printf '%q ' agent_work "$@"; } >"$cache/work"
