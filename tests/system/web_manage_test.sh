@@ -303,7 +303,7 @@ part_restore() {
   is_refused 'Nothing was done'
   sp-attach "${ids[0]}" --detach >/dev/null
   click '#check-again'
-  shows 'text("dialog").includes("with new ids: " + given[0])' "${ids[1]}"
+  shows 'text("dialog").includes("created again: " + given[0]) && !text("#refusal")' "${ids[1]}"
   picture restore
   finish
   shows 'text("#done").includes(given[0] + " is now") && all("[data-offer=restore-point]").length === 2' "${ids[1]}"

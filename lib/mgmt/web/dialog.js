@@ -52,10 +52,14 @@ export const offer = (call, name, text, make, label) => may(`POST ${call}`) && h
 
 export const offers = (...buttons) => buttons.some(Boolean) && h('.offers', buttons);
 
-function setValue(name, value) {
-  shown.values[name] = value;
+export function forgetComplaint() {
   shown.complaint = '';
   redraw();
+}
+
+function setValue(name, value) {
+  shown.values[name] = value;
+  forgetComplaint();
 }
 
 const labelled = (name, label, control, hint) => h('.field', { key: name },

@@ -1,6 +1,7 @@
 // The change that restores a virtual machine; see dialog.js. The management service makes all decisions,
 // with the code of sp-vcctl revert.
 import { ask, redraw } from './api.js';
+import { forgetComplaint } from './dialog.js';
 import { h } from './dom.js';
 import { shell, time } from './format.js';
 import { link } from './parts.js';
@@ -9,7 +10,8 @@ export const pointName = ({ from, slot }) => from ? `${from}:${slot}` : slot;
 
 const effects = ({ volumes, missing, warnings }) => [
   volumes.length > 0 && h('p', 'These volumes get the content of that time: ', h('b', volumes.join(', '))),
-  missing.length > 0 && h('p', 'These volumes were deleted, and are created again with new ids: ', h('b', missing.join(', '))),
+  missing.length > 0 && h('p', 'These deleted volumes are created again: ', h('b', missing.join(', ')),
+    '. They get new ids. To keep the ids, first restore them from the trash.'),
   warnings.map(text => h('p.outcome.warning', text)),
 ];
 
@@ -33,10 +35,10 @@ export function restorePoint({ entity, name }, point) {
     title: `Restore ${name}`,
     verb: 'Restore',
     form: () => [
-      h('p', `The recovery point is of ${time(point.time)}.`),
+      h('p', `The recovery point was taken at ${time(point.time)}.`),
       seen.data ? effects(seen.data) : !seen.error ? h('p.dim', 'Asking…') : [
         h('p.outcome.critical', { id: 'obstacle' }, seen.error.message),
-        h('.offers', h('button', { id: 'check-again', type: 'button', onclick: look }, 'Check again')),
+        h('.offers', h('button', { id: 'check-again', type: 'button', onclick: () => { forgetComplaint(); look(); } }, 'Check again')),
       ],
     ],
     async check() {
