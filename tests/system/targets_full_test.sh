@@ -6,7 +6,7 @@ set -euo pipefail
 leave() { jobs -p | xargs -r kill; }
 name_of() { sp-target exports --json | jq -r --arg volume "$1" '.[] | select(.volume == $volume).name'; }
 url_of() { echo "iscsi://127.0.0.1:$((port + 300))/$(name_of "$1")/0"; }
-senses() { { timeout 60 "$build/tests/system/reserve_tool" iqn.2026-01.test:esx "$(url_of "$1")" retry 2>/dev/null && echo good || :; } | xargs; }
+senses() { if timeout 60 "$build/tests/system/reserve_tool" iqn.2026-01.test:esx "$(url_of "$1")" retry 2>/dev/null; then echo good; fi | xargs; }
 waits() { cat "$dir"/cluster/log/*"$1"*.log | grep -c 'writes wait for room.*why'; }
 set_wait() { sp-target export "${@:2}" --wait-for-room "$1" >/dev/null; }
 
@@ -37,7 +37,7 @@ wait_for '[ "$(waits iscsi) $(waits nvmf)" = "1 1" ]'
 set_wait 0 store
 set_wait 0 nvme
 wait_for '[ "$(senses store)" = "06/3807 07/2707" ]'
-wait_for 'grep -q "no.space" "$dir/nvme.log"'
+wait_for 'grep -q "the verdict is 9$" "$dir/nvme.log"' # target::Verdict::no_space
 
 [ ! -s "$dir/plain" ] || fail "an export without the setting does not wait: $(cat "$dir/plain")"
 timeout 60 qemu-io -f raw -d unmap -c 'discard 0 128M' "$(url_of filler)" >"$dir/fill.log" 2>&1

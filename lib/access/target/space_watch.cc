@@ -45,7 +45,7 @@ void SpaceWatch::ask() {
   std::set<ClusterId> asked;
   for (const VolumeId key : watched_) {
     member::Member* const member = volumes_.member_of(key);
-    if (member == nullptr) continue;
+    if (member != &volumes_.member()) continue;  // another member gives a guest no reports
     const ClusterId cluster = member->map().cluster.id;
     if (!asked.insert(cluster).second) continue;
     member->reports(

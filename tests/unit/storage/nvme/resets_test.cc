@@ -160,7 +160,7 @@ TEST_CASE("a drive that is pulled fails its disks, also without the service") {
 TEST_CASE("a running server follows the time limit of a new service") {
   Rig rig;
   const Server& server = rig.open(1);
-  for (const io::Duration limit : {2s, 100s}) {
+  for (const io::Duration limit : {2s, 40s}) {
     rig.kill_service();
     rig.start_service({.io_patience = limit});
     rig.world.run_for(1s);
