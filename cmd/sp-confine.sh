@@ -7,6 +7,7 @@ umask 022
 # The folder of a domain holds these files:
 #   wanted    the paths in its XML           granted  the sockets to which they led
 #   apparmor  rules that its profile reads   selinux  the label of its images
+# sp-block reads "wanted" too: lib/access/vhost/confinement_linux.h.
 domains=${SP_CONFINE_DIR:-/run/libvirt/sp-confine}
 profiles=${SP_CONFINE_PROFILES:-/etc/apparmor.d/libvirt}
 
@@ -75,7 +76,7 @@ set_labels() {
 
 grant() {
   our_sockets >"$state/next"
-  [ ! -e "$state/apparmor" ] || load_rules
+  [ ! -e "$state/apparmor" ] || cmp -s "$state/next" "$state/granted" || load_rules
   [ ! -e "$state/selinux" ] || set_labels
   mv "$state/next" "$state/granted"
 }
@@ -104,18 +105,17 @@ lock_state() {
   exec 9<"$state"
   flock 9
   touch "$state/granted"
-  rm -f "$state/wanted"
 }
 
 allow() { # XML of the domain, further paths
   local wanted profile label missing
   wanted=$(socket_paths "$1")$'\n'$2
-  [ "$wanted" != $'\n' ] || [ -d "$state" ] || return 0
   profile=$(query "$1" 'string(/domain/seclabel[@model="apparmor"]/label)')
   label=$(query "$1" 'string(/domain/seclabel[@model="selinux"]/imagelabel)')
   [ "$profile" = "libvirt-$uuid" ] || [ -n "$label" ] || return 0
   lock_state
-  echo "$wanted" >"$state/wanted"
+  echo "$wanted" >"$state/wanted.new"
+  mv "$state/wanted.new" "$state/wanted"
   if [ -n "$label" ]; then echo "$label" >"$state/selinux"; else touch "$state/apparmor"; fi
   missing=$(missing_count)
   grant

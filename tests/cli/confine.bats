@@ -38,6 +38,15 @@ has_rules_for() { assert_equal "$(<state/$uuid/apparmor)" "$(printf "\"$PWD/vhos
   [ ! -e state/$uuid ]
 }
 
+@test "a domain without sockets gets an empty list, and keeps its profile" {
+  domain apparmor "<label>libvirt-$uuid</label>"
+  sed -i s/vhostuser/file/g domain.xml
+  stand_in apparmor_parser false
+  hook start
+  [ -f state/$uuid/wanted ]
+  assert_equal "$(<state/$uuid/wanted)" ''
+}
+
 @test "a socket has the SELinux label of its domain until that stops" {
   label=system_u:object_r:svirt_image_t:s0:c1,c2
   domain selinux "<imagelabel>$label</imagelabel>"

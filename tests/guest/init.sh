@@ -51,5 +51,8 @@ for module in $modules; do
 done
 cp /script /host/run/script
 status=0
-chroot /host /bin/bash /run/script || status=$?
+# AppArmor names a file by its path from the top of all mounts, which must not begin with /host.
+cd /host
+mount -o move . /
+chroot . /bin/bash /run/script || status=$?
 echo "GUEST_STATUS=$status"

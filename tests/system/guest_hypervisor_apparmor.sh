@@ -1,7 +1,6 @@
 # shellcheck shell=bash
 # A part of guest_hypervisor.sh: libvirt with Debian's AppArmor profiles, and the recipe of sp-kvm(7).
-# shellcheck disable=SC2016,SC2154,SC2317 # wait_for expands its words; what one_cluster.sh sets and calls
-leave() { [ "$status" -eq 0 ] || { dmesg | grep DENIED | tail; tail -n 5 /var/log/libvirt/qemu/*.log; }; }
+# shellcheck disable=SC2016,SC2154 # wait_for expands its words; what guest_hypervisor_host.sh sets
 on() { timeout 300 virsh -q -c qemu:///system "$@"; }
 
 start_libvirt() {
@@ -43,21 +42,22 @@ boot_sector() {
   printf '\x31\xc0\x8e\xc0\xb8\x01\x03\xbb\x00\x7c\xb9\x02\x00\xb6\x00\xcd\x13\xfa\xf4'
   printf '%491s\x55\xaa' ''
 }
-has_booted() { dd if="$dir/dev/$1" skip=1 count=1 iflag=direct status=none | cmp -s - <(boot_sector); }
+has_booted() { dd if="/dev/storpool/$1" skip=1 count=1 iflag=direct status=none | cmp -s - <(boot_sector); }
 
+# Either the kernel refuses the connection, or sp-block closes it.
 is_denied() { # domain, volume
   local said
   said=$(on qemu-monitor-command "$1" --hmp "chardev-add socket,id=try$RANDOM,path=/run/storpool/vhost/$2")
-  [[ $said == *'Permission denied'* ]] || fail "the domain $1 is not denied the socket of $2: $said"
+  [[ $said == *'Permission denied'* ]] ||
+    wait_for "grep 'may not use this socket volume=$2 .*$(on domuuid "$1")' $dir/block.log"
 }
 
 step "libvirt starts"
 start_libvirt
-configure vhost_group libvirt-qemu
-for volume in one two extra; do create $volume; done
+start_block vhost_group libvirt-qemu
 attach one
 attach extra
-boot_sector | dd of="$dir/dev/one" conv=fsync status=none
+boot_sector | dd of=/dev/storpool/one conv=fsync status=none
 for domain in one two; do domain_xml $domain >"$dir/$domain.xml"; done
 
 step "a confined guest boots from its socket, and writes to it"
@@ -74,20 +74,22 @@ wait $!
 step "no guest can open the socket of another"
 is_denied one two
 is_denied two one
-is_denied one extra
+sp-attach extra --libvirt vdb >"$dir/disk.xml"
+! on attach-device one "$dir/disk.xml" --live || fail "a guest uses a socket that is not allowed"
 
 step "hot-plug"
-sp-attach extra --libvirt vdb >"$dir/disk.xml"
-sp-confine two "$dir/disk.xml"
+attach group
+sp-confine two <(sp-attach group --libvirt vdb)
 sp-confine two
-is_denied two extra
+is_denied two group
 sp-confine one "$dir/disk.xml"
 on attach-device one "$dir/disk.xml" --live
 
 step "a migration through a file brings both disks, and no other"
 on save one /var/lib/libvirt/qemu/one.saved
 on restore /var/lib/libvirt/qemu/one.saved
-is_denied one two
+attach quiet
+is_denied one quiet
 for domain in one two; do on destroy $domain; done
+for volume in one two extra group quiet; do attach $volume --detach; done
 [ -z "$(ls /run/libvirt/sp-confine)" ] || fail "rules are left"
-leave() { :; }

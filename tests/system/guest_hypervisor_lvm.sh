@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # A part of guest_hypervisor.sh: real udev and LVM meet a volume that holds a volume group.
-# shellcheck disable=SC2154 # what one_cluster.sh sets
+# shellcheck disable=SC2154 # what guest_hypervisor_host.sh sets
 allowed=/etc/udev/storpool-activate
 is_active() { udevadm settle && dmsetup info inner-data &>/dev/null; }
-partition() { echo "$(readlink "$dir/dev/group")p1"; }
+partition() { echo "$(readlink /dev/storpool/group)p1"; }
 detach_group() { udevadm settle && attach group --detach; }
 expect_activation() { # why
   attach group
@@ -19,9 +19,9 @@ echo 'ACTION!="remove", KERNEL=="ublkb*", IMPORT{builtin}="blkid"' >/lib/udev/ru
 export SYSTEMD_IGNORE_CHROOT=1
 /lib/systemd/systemd-udevd --daemon --resolve-names=never
 rm -rf $allowed
-create group
+start_block block_way nbd
 attach group
-echo ,,8e | sfdisk --quiet --lock "$(readlink "$dir/dev/group")"
+echo ,,8e | sfdisk --quiet --lock "$(readlink /dev/storpool/group)"
 udevadm settle
 vgcreate -qq inner "$(partition)"
 lvcreate -qq -an -Zn -l1 -n data inner
@@ -37,7 +37,7 @@ expect_activation "its UUID is listed"
 rm "$allowed/$uuid"
 for way in nbd fuse ublk; do
   step "a new host activates no other group, with $way"
-  configure block_way "$way"
+  start_block block_way "$way"
   attach group
   udevadm trigger --action=change "$(partition)" # LVM ignores the first event of a loop device
   ! is_active || fail "the host has activated the group of a guest"

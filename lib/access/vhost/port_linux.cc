@@ -1,5 +1,6 @@
 #include "access/vhost/port_linux.h"
 
+#include "access/vhost/confinement_linux.h"
 #include "platform/io/linux/real_host.h"
 
 namespace sp::vhost {
@@ -48,6 +49,13 @@ void Port::accept() {
   if (is_in_use() && !session_) return accept_later();
   os::Fd connection(::accept4(listener_.number(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
   if (!connection) return accept_later();
+  if (const Status allowed = check_confinement(connection); !allowed.ok()) {
+    const std::string& why = allowed.error().message();
+    if (!std::exchange(refusal_logged_, true))
+      host_.host().log.warning("a virtual machine may not use this socket",
+                               {{"volume", options_.name}, {"why", why}});
+    return accept_later();
+  }
   if (session_) {
     if (!std::exchange(refusal_logged_, true))
       host_.host().log.warning("a second virtual machine is refused", {{"volume", options_.name}});

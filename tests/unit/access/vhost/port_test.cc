@@ -7,6 +7,7 @@
 
 #include <filesystem>
 
+#include "access/vhost/confinement_linux.h"
 #include "access/vhost/front_linux.h"
 #include "access/vhost/port_linux.h"
 #include "platform/io/linux/real_host.h"
@@ -134,6 +135,24 @@ struct Machine {
 };
 
 }  // namespace
+
+TEST_CASE("a confined domain may use only the sockets of its list") {
+  const Service service;
+  const std::string domains = service.path + "-domains", uuid(36, 'a'), own = domains + "/" + uuid;
+  const auto may_connect = [&](const std::string& label) {
+    return check_domain_socket(label, domains, service.path).ok();
+  };
+  const std::string confined = "libvirt-" + uuid + " (enforce)";
+  CHECK(may_connect(confined));
+  REQUIRE(os::make_folder(own).ok());
+  REQUIRE(os::write_small_file(own + "/wanted", "\n" + own + "\n" + own + "/link\n").ok());
+  CHECK_FALSE(may_connect(confined));
+  CHECK(may_connect("unconfined"));
+  CHECK(may_connect("libvirt-" + uuid + " (complain)"));
+  std::filesystem::create_symlink(service.path, own + "/link");
+  CHECK(may_connect(confined));
+  std::filesystem::remove_all(domains);
+}
 
 TEST_CASE("Cloud Hypervisor finds the configuration at offset 256") {
   Service service;
