@@ -88,6 +88,8 @@ create_old_cluster() {
   for node in 1 3; do must "$node" 'apt-get install -y --no-install-recommends ./old/sp_*.deb'; done
   must 2 'apt-get install -y --no-install-recommends ./old/*.deb'
   must 1 "$(command_of HARDENING 1) && $(command_of HARDENING 2)"
+  # The systems of all tests share the kernel's loop devices, which sp-block finds by a path with the id of the volume. Other tests use the first ids.
+  must 1 'for n in 1 2 3 4 5 6 7; do sp-volume create idle$n --size 4M --template default || exit; done'
   start_load 1 web1 1
 }
 
@@ -124,7 +126,7 @@ test_upgrade() {
   step "the upgrade"
   with_kills "$(command_of PROCEDURE 2)"
   [ "$(version_on 2), $(version_on 3)" = '9+2 9+2, 9+2' ] || fail "the packages are $(version_on 2), $(version_on 3)"
-  for node in 1 2 3; do must "$node" '! grep -s "libsp.*(deleted)" /proc/[0-9]*/maps | grep .'; done
+  for node in 1 2 3; do must "$node" "! grep 'libsp.*(deleted)' $(services_of "$node" | sed -E 's,[0-9]+,/proc/&/maps,g')"; done
   refused 0 'nothing to do' "$(command_of PROCEDURE 2)"
   must 1 "$(grep -o 'sp-node raise-level.*' "$dir/said" || echo false)"
   must 1 "$(command_of HARDENING 2)"

@@ -91,5 +91,9 @@ check_may_join() { # computer
   is_of_cluster "$1" || ! holds "$1" test -e /etc/sp/sp.toml -o -e /var/lib/sp/beacon.log -o -e /var/lib/sp/host ||
     fail 5 "${name[$1]} has files of another cluster in /etc/sp or /var/lib/sp; nothing was changed"
 }
-# Data that moves to new disks is a warning, and no failure of the job.
-print_status() { sp-status --format "$format" || [ $? -eq 4 ]; }
+# Data that moves to new disks is a warning, and no failure of the job. A disk set that changes its disks is critical for a moment.
+is_served() { sp-status --format "$format" >"$stage/status" || [ $? -eq 4 ] || { echo "the health is critical"; return 1; }; }
+print_status() {
+  retry 120 is_served || { cat "$stage/status"; fail 1 "the job is done, but $said"; }
+  cat "$stage/status"
+}
