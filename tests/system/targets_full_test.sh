@@ -3,7 +3,7 @@
 # shellcheck disable=SC1091,SC2016,SC2154 # what one_cluster.sh sets and evaluates
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
-leave() { jobs -p | xargs -r kill; }
+leave() { jobs -p | xargs -r kill 2>/dev/null; }
 name_of() { sp-target exports --json | jq -r --arg volume "$1" '.[] | select(.volume == $volume).name'; }
 url_of() { echo "iscsi://127.0.0.1:$((port + 300))/$(name_of "$1")/0"; }
 senses() { if timeout 60 "$build/tests/system/reserve_tool" iqn.2026-01.test:esx "$(url_of "$1")" retry 2>/dev/null; then echo good; fi | xargs; }
