@@ -90,6 +90,7 @@ sp_module(audit USES api os LIBRARIES Threads::Threads)
 sp_module(health USES api disk LIBRARIES nvme Threads::Threads APART nvme_pages.cc probes_linux.cc)
 
 sp_module(backup/stream USES api client)
+add_compile_options(${sp_coroutine_options}) # for the modules below this line
 sp_module(backup/volumecare USES api)
 sp_module(backup/sites USES stream volumecare)
 

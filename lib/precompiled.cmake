@@ -22,7 +22,7 @@ function(sp_precompiled)
   endif()
   foreach(target ${ARGN})
     get_property(options TARGET ${target} PROPERTY COMPILE_OPTIONS)
-    list(REMOVE_ITEM options -Wno-maybe-uninitialized -Wno-subobject-linkage -Wno-error)
+    list(REMOVE_ITEM options -Wno-maybe-uninitialized -Wno-subobject-linkage -Wno-error ${sp_coroutine_options})
     # For these compilers a parsed copy depends on whether they optimise, but not on how much.
     if(is_checked)
       list(REMOVE_ITEM options -O1 -Og)
