@@ -24,8 +24,9 @@ version_on() { on "$1" 'dpkg-query -W -f "\${Version}\n" sp sp-compat 2>/dev/nul
 kill_at_each_step() {
   local line group code kills=0
   local -A seen=()
-  mkfifo progress
   while :; do
+    rm -f progress # a dying child may still hold the last one open
+    mkfifo progress
     setsid "$@" >progress 2>&1 &
     group=$! code=0
     while read -r line; do
