@@ -66,12 +66,16 @@ configure_fips() {
 refuses_fips() {
   local line
   must 'export OPENSSL_CONF=/root/fips.cnf && openssl sha256 data && sp-volume list'
-  for line in 'sp-encrypt new-recovery-key' 'sp-volume export v' sp-stat sp-iscsi sp-nvmf sp-block sp-mgmt sp-serve sp-beacon; do
+  for line in 'sp-encrypt new-recovery-key' 'sp-volume export v' sp-iscsi sp-nvmf sp-block sp-mgmt sp-serve sp-beacon; do
     [[ $line == *' '* ]] || must "systemctl stop '$line*'"
     must "OPENSSL_CONF=/root/fips.cnf timeout 30 $line >/dev/null; [ \$? -eq 1 ]"
     said 'OpenSSL is in FIPS mode'
   done
-  must "systemctl start $services"
+  must "systemctl start $services && systemctl stop sp-stat"
+  # sp-stat needs no forbidden algorithm.
+  must 'systemd-run --unit=stat-in-fips -p Type=notify -E OPENSSL_CONF=/root/fips.cnf sp-stat'
+  must 'exec 3<>/dev/tcp/10.0.0.1/9781 && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3 && systemctl stop stat-in-fips'
+  said '^sp_'
 }
 
 old_packages() { # folder for them
