@@ -54,7 +54,7 @@ apt-get() {
     case $word in
       -y | --reinstall | --no-install-recommends) ;;
       ./*.deb) cp "$word" "$dir/installed$SP_NODE" ;;
-      *) grep -qE "^need_all.*:${word}[ ;]" "$root/cmd/sp-watch.sh" || fail "apt-get: '$word' is unknown" ;;
+      *) sed -n "/^need_all/,/^}/p" "$root/cmd/sp-watch.sh" | grep -E ":$word([ ;\"]|\$)" >/dev/null || fail "apt-get: '$word' is unknown" ;;
     esac
   done
 }
