@@ -140,6 +140,8 @@ PlacementResult place_coded(const Map& map, const Coding& coding, PlacementReque
   return result;
 }
 
+constexpr uint32_t level_of_capacity_warning = 10;
+
 PlacementResult place_sets(const Map& map, GroupId id, DiskId back, bool by_weight,
                            DiskId columns_to, bool heals) {
   const AllocationGroup& group = map.groups.at(id);
@@ -179,6 +181,16 @@ PlacementResult place_sets(const Map& map, GroupId id, DiskId back, bool by_weig
   request.keep_shares = !by_weight && is_balanced(map, request);
   PlacementResult result =
       coding == nullptr ? place(request) : place_coded(map, *coding, request, columns_to);
+  // The shares that balancing has left say nothing about the capacity of the fault sets.
+  const auto is_spread = [&](const Disks& set) {
+    return set.size() == group.copies && !is_crowded(map, set);
+  };
+  if (request.keep_shares && coding == nullptr && !result.warning.empty() &&
+      map.cluster.feature_level >= level_of_capacity_warning &&
+      std::ranges::all_of(result.sets, is_spread)) {
+    request.keep_shares = false;
+    result.warning = place(request).warning;
+  }
   repeat_to(result.sets, group.set_count);
   if (coding != nullptr && !result.columns.empty())
     repeat_to(result.columns, group.set_count / coding->data);
