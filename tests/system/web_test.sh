@@ -128,7 +128,7 @@ click '#entities td a'
 click '#reason'
 paste_text "$nasty"
 shows 'text("#points code").includes("onerror")'
-copied=$(value 'text("#points code")')
+copied=$(value 'one("#points code").textContent')
 click '#points .command button'
 shows 'text("#said") === "Copied" && String(getSelection()) === given[0]' "$copied"
 click 'button.hold'
