@@ -189,7 +189,7 @@ class Search {
       for (const map::DirectoryEntry& entry : next.second->entries->value)
         listed[entry.owner] = std::max(listed[entry.owner], entry.index);
     }
-    if (needed == 0) co_return candidates_among(std::move(listed));
+    if (needed == 0) co_return candidates_among(listed);
     // Twice, because a volume may move from a member that is asked late to one that has answered.
     co_return ++broadcasts_ <= 2 ? members_ : Members();
   }

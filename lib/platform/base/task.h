@@ -145,6 +145,7 @@ struct PromiseBase {
   Finish final_suspend() const noexcept { return {{}, state}; }
   [[noreturn]] static void unhandled_exception();
   // Only a named task can be awaited: g++ 12 destroys temporaries of such an expression twice.
+  // NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): it does not see that start() has run
   Awaiter await_transform(AnyTask& task) const { return {*state, task}; }
 
   template <class T, class Promise>
