@@ -122,7 +122,7 @@ class Schema {
       describe(add_member(key, rule | as::optional), member.emplace());
     } else if (writer_ != nullptr) {
       if (member) (*this)(key, *member);
-    } else if (const Value* const value = reader_->find(key)) {
+    } else if (const Value* const value = find(key, as::optional)) {
       if (!read(key, *value, member.emplace(), rule)) member.reset();
     }
   }
