@@ -129,7 +129,7 @@ foreach(name io vhost)
 endforeach()
 
 # The longest quick test starts first, so that it does not run alone at the end.
-set_tests_properties(unit_mgmt PROPERTIES COST 1000)
+set_tests_properties(unit_mgmt PROPERTIES COST 1000 TIMEOUT 1500)
 
 add_test(NAME seeds COMMAND sp-sim --seeds 10 --jobs 1)
 set_tests_properties(seeds PROPERTIES LABELS "seeds;quick" TIMEOUT 600)
