@@ -3,7 +3,7 @@
 // 6 on.
 //
 // A move has a *copy*: a volume of its own, made as the moved one is to be. The mover
-// (mgmt/moves/mover.h) copies pass after pass. A pass begins with a snapshot of the volume, and
+// (mgmt/moves) copies pass after pass. A pass begins with a snapshot of the volume, and
 // copies what differs between that and the one of the pass before; so after it the copy is that
 // snapshot. When little is left, the volume is held from the snapshot to the end of the pass, and
 // then takes over what the copy is made of: its layer, its disk sets.

@@ -1,4 +1,4 @@
-// Whether healing (sp-healing(7)) is due, and why it waits. The job (mgmt/jobs/healer.h), sp-status
+// Whether healing (sp-healing(7)) is due, and why it waits. The job (jobs/healer.cc), sp-status
 // and the API all ask these functions. They read no clock and do no I/O.
 //
 // How long a disk is down is not in the map. Each management service measures it on its monotonic

@@ -1,5 +1,5 @@
 // The next step in splitting the disk sets of a template, or why there is none. The job that splits
-// (jobs/splitter.h) and the answers of the API use the same function. Pure.
+// (jobs/splitter.cc) and the answers of the API use the same function. Pure.
 #pragma once
 #include <map>
 #include <optional>

@@ -1,5 +1,5 @@
 // What full disks mean for the trash: which entries are too small to be worth an early deletion,
-// and the record of those that were deleted early. jobs/emptier.h acts on it. Pure.
+// and the record of those that were deleted early. jobs/emptier.cc acts on it. Pure.
 #pragma once
 #include <map>
 #include <set>

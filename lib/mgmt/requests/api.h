@@ -9,7 +9,7 @@
 // closed as taken (take_snapshots.h). Changes that read before they write (templates, sizes) are
 // taken one after the other. Requests beyond limits::api_requests_in_flight_max, and waits beyond
 // limits::api_waits_max, are answered `tooManyRequests`. Snapshots whose time has come are deleted
-// without a request (expiry.h), and so is what is in the trash (emptier.h). Thread rule: one
+// without a request (expiry.h), and so is what is in the trash (emptier.cc). Thread rule: one
 // reactor. `done` never runs inside handle(). Destroying the Api drops what is pending, without an
 // answer.
 #pragma once

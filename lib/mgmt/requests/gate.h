@@ -1,5 +1,5 @@
 // Gate: checks the token of a request before its body is read. It has the tokens of the files, and
-// a copy of the tokens of the map (jobs/token_keeper.h). It remembers when each was last used.
+// a copy of the tokens of the map (jobs/token_uses.cc). It remembers when each was last used.
 // For requests of other members of the system it has a copy of the member list (system/keeper.h).
 //
 // A second token is valid beside the first while the files are changed. Refused tokens, and uses of
