@@ -1,5 +1,6 @@
 #include "model/year/model_cluster.h"
 
+#include <fmt/format.h>
 #include <algorithm>
 #include <bitset>
 

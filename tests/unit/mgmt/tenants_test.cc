@@ -1,4 +1,5 @@
 // Quotas, and how a tenant follows its volumes.
+#include <fmt/format.h>
 #include "target_rules.h"
 #include "token_bench.h"
 
