@@ -35,6 +35,7 @@ MoveEngine::MoveEngine(MoverShared& shared, MoveStatus& status, ClusterId to)
 Task<> MoveEngine::run(std::function<bool()> others_wait) {
   failures_ = 0;
   policy_.restart();
+  uint32_t failed_holds = 0;
   while (true) {
     SP_AWAIT_DONE(io::next_turn(core_.host.reactor));
     SP_AWAIT_DONE(io::best_effort(
@@ -44,6 +45,9 @@ Task<> MoveEngine::run(std::function<bool()> others_wait) {
       if (!is_failing()) note_no_wait();
       continue;
     }
+    // The short pass before each further attempt to hold the writes is no progress.
+    if (is_last_pass_ && !planned_pause_ && ++failed_holds >= stuck_after_failures)
+      failures_ = std::max(failures_, failed_holds - 1);
     const io::Duration pause = planned_pause_ ? *planned_pause_ : fail_step(outcome.error());
     planned_pause_.reset();
     status_.waits_for = outcome.error().message();
