@@ -10,7 +10,7 @@ shopt -s inherit_errexit
 . "$(dirname "$0")/browser.sh"
 leave() { stop_browser; }
 looks=2400 way=page
-nasty=$'-<img src=x onerror=alert(1)> "it\'s" $(id)'
+nasty='-<img src=x onerror=alert(1)> "it'\''s" $(id)'
 host_a=iqn.2026-01.org.example:a host_b=iqn.2026-01.org.example:b
 listed='all("main tbody td:first-child a").map(a => a.textContent).join()'
 

@@ -27,7 +27,7 @@ Result<std::string> create_socket_directory() {
   const char* parent = std::getenv("TMPDIR");
   if (parent == nullptr || parent[0] != '/' || std::strlen(parent) > parent_bytes_max)
     parent = "/tmp";
-  std::string path = fmt::format("{}/sp-import.XXXXXX", parent);
+  std::string path = fmt::format("{}/sp-import.{}", parent, std::string(6, 'X'));
   if (mkdtemp(path.data()) != nullptr) return path;
   return Error(Code::failed, fmt::format("create a directory in {}: {}: set TMPDIR to another one",
                                          parent, std::strerror(errno)));
