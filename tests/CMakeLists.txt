@@ -91,7 +91,7 @@ sp_test(unit audit USES audit)
 sp_test(unit health USES health)
 sp_test(unit backup/stream USES stream APART stream_format_test.cc)
 sp_test(unit backup/volumecare USES volumecare)
-sp_test(unit mgmt USES mgmt state)
+sp_test(unit mgmt USES mgmt state ARGUMENTS -tce=answers:*)
 sp_test(unit rescue/rebuild USES rebuild member)
 sp_test(unit rescue/extract USES extract)
 sp_test(unit tools/cli USES cli)
@@ -128,8 +128,12 @@ foreach(name io vhost)
   set_tests_properties(unit_${name}_epoll PROPERTIES LABELS "unit;quick" TIMEOUT 600 ENVIRONMENT SP_REACTOR=epoll)
 endforeach()
 
-# The longest quick test starts first, so that it does not run alone at the end.
-set_tests_properties(unit_mgmt PROPERTIES COST 1000 TIMEOUT 1500)
+# The replay of all recorded requests. With sanitizers it is too slow for SHORT=1.
+add_test(NAME unit_mgmt_answers COMMAND unit_mgmt -tc=answers:* WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
+set_tests_properties(unit_mgmt_answers PROPERTIES LABELS "unit;quick;slow" TIMEOUT 1800)
+
+# The longest quick tests start first, so that they do not run alone at the end.
+set_tests_properties(unit_mgmt unit_mgmt_answers PROPERTIES COST 1000)
 
 add_test(NAME seeds COMMAND sp-sim --seeds 10 --jobs 1)
 set_tests_properties(seeds PROPERTIES LABELS "seeds;quick" TIMEOUT 600)

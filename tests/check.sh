@@ -12,7 +12,7 @@ unit_tests_of() { # path below lib or tests/unit
   local module
   module=$(sed -nE 's/^sp_test\(unit ([a-z/]+).*/\1/p' tests/CMakeLists.txt |
     while read -r module; do [[ $1 != "$module"/* ]] || echo "${module##*/}"; done)
-  [ -z "$module" ] || echo "unit_$module" "unit_${module}_epoll"
+  [ -z "$module" ] || echo "unit_$module" "unit_${module}_epoll" "unit_${module}_answers"
 }
 
 tests_of_module() { # path below lib
