@@ -35,11 +35,14 @@ endforeach()
 # Servers and clients allocate some small things for each request. With tcmalloc a server takes a twentieth less CPU for a write, a tenth less for a read.
 if(NOT SP_SANITIZE)
   find_library(TCMALLOC NAMES libtcmalloc_minimal.so.4 REQUIRED)
-  foreach(name sp-serve sp-block sp-attach sp-nvmf sp-iscsi sp-bench)
+  foreach(name sp-serve sp-block sp-attach sp-nvmf sp-iscsi sp-bench sp-backup)
     target_link_libraries(${name} PRIVATE ${TCMALLOC})
   endforeach()
   target_compile_definitions(sp-serve PRIVATE SP_TCMALLOC)
 endif()
+
+# Only sp-backup needs zstd, so its modules are no part of libsp.
+target_link_libraries(sp-backup PRIVATE sp_backup_objects sp_stores_objects zstd)
 
 # The front of all commands is a script. Through the link it finds the pages and the other scripts.
 sp_require_files(sp ${CMAKE_CURRENT_SOURCE_DIR} sp.sh)

@@ -41,6 +41,7 @@ _sp_names() { # command, verb
     sp-volume | sp-bench) sp-volume list --format=tsv --no-header --timeout 500ms ;;
     sp-snap) sp-snap list --format=tsv --no-header --timeout 500ms ;;
     sp-replicate) if [ "$2" = site ]; then printf '%s\n' list show set remove; fi; sp-replicate site list --format=tsv --no-header --timeout 500ms ;;
+    sp-backup) if [ "$2" = store ]; then printf '%s\n' list show set remove; fi; sp-backup store list --format=tsv --no-header --timeout 500ms ;;
     sp-vcctl) if [ "$2" = config ]; then printf '%s\n' show edit check set; else sp-vcctl status --format=tsv --no-header --timeout 500ms; fi ;;
     sp-dr) sp-dr list --format=tsv --no-header --timeout 500ms ;;
     sp-target) case $2 in groups | portals | hosts | exports) sp-target "$2" --format=tsv --no-header --timeout 500ms ;; esac ;;

@@ -110,6 +110,7 @@ only_in 'toml' '^lib/tools/cli/.*\.cc'
 only_in 'fuse' # nobody: FUSE is spoken by its kernel interface
 only_in 'blkid|libnvme' ^lib/{storage/disk,storage/nvme,health}/'.*\.cc'
 only_in 'libfdisk' '^lib/storage/disk/.*\.cc'
+only_in 'zstd' '^lib/backup/stores/.*\.cc'
 only_in 'isa-l' '^lib/platform/base/.*\.cc'
 only_in 'tsl/' '^lib/platform/base/flat_map\.h'
 

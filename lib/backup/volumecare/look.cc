@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "backup/volumecare/requests.h"
+#include "backup/volumecare/store_config.h"
 #include "backup/volumecare/whereabouts.h"
 
 namespace sp::keeper {
@@ -64,6 +65,9 @@ Task<Result<View>> look(api::AsyncClient& client, io::Clock& clock,
   estate =
       care::estate_of(config.value_or(care::Config()), std::move(volumes), std::move(snapshots));
   for (const auto& [name, site] : view.sites) estate.delays_s[name] = site.min_delete_delay_s;
+  // What is fetched from a store expires like what is fetched from a site.
+  SP_AWAIT(const api::Bucket stores, read_bucket(client, care::stores_bucket));
+  for (const auto& [name, text] : stores.pairs) estate.delays_s.try_emplace(name, 0);
 
   SP_AWAIT(const auto attachments, client.call(api::SpAttachmentsList()));
   for (const api::ListedAttachment& row : attachments)

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "api/calls/locations.h"
+#include "backup/volumecare/store_config.h"
 #include "cluster/map/system_rules.h"
 #include "mgmt/calls/sites.h"
 #include "mgmt/planning/views.h"
@@ -44,6 +45,9 @@ Result<map::SetBucket> sites_change(const map::Map& map, const Sites& before, co
     if (before.contains(name) && text == care::text_of(before.at(name).section)) continue;
     SP_TRY(const Site parsed, parse_site(name, text, "location " + name));
     SP_CHECK(check_among(parsed, after, location_id(map.cluster.id)));
+    if (const auto stores = map.buckets.find(care::stores_bucket);
+        stores != map.buckets.end() && stores->second.pairs.contains(name))
+      return Error(Code::exists, fmt::format("a store of sp-backup has the name {}", name));
     set.set[name] = text;
   }
   return set;

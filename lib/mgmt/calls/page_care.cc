@@ -9,6 +9,7 @@
 #include "backup/volumecare/lookup.h"
 #include "backup/volumecare/site_config.h"
 #include "backup/volumecare/standing.h"
+#include "backup/volumecare/store_config.h"
 #include "mgmt/calls/page.h"
 #include "mgmt/jobs/expiry.h"
 #include "mgmt/planning/views.h"
@@ -65,6 +66,8 @@ care::Estate estate_in(const map::Map& map, care::Config config) {
   for (const auto& [name, text] : bucket_or_none(map, sites_bucket).pairs)
     if (const auto site = parse_site(name, text, name); site.ok())
       estate.delays_s[name] = site->min_delete_delay_s;
+  for (const auto& [name, text] : bucket_or_none(map, care::stores_bucket).pairs)
+    estate.delays_s.try_emplace(name, 0);
   return estate;
 }
 
@@ -116,17 +119,36 @@ void put_entities(Json& json, const care::Estate& estate, const care::Now& now,
   json.end_array();
 }
 
-void put_lag(Json& json, const care::Estate& estate, const std::string& site, int64_t now_s) {
+void put_lag(Json& json, const care::Estate& estate, const std::string& site, int64_t now_s,
+             const care::StoreConfig* store = nullptr) {
   uint64_t sent = 0, late = 0, received = 0;
   int64_t lag_s = 0;
   for (const auto& [id, series] : estate.points) received += id.site == site;
   for (const care::SiteLag& lag : care::lags_at(estate, site, now_s)) {
     ++sent;
-    late += lag.lag_s > lag.objective_s;
+    late += lag.lag_s > (store == nullptr ? lag.objective_s : store->lag_max_s(lag.objective_s));
     lag_s = std::max(lag_s, lag.lag_s);
   }
   json.put_number("sent", sent).put_number("late", late).put_number("received", received);
   json.key("lag").number(lag_s);
+}
+
+void put_store_state(Json& json, const map::Map& map, const std::string& name,
+                     const care::Estate* estate, int64_t now_s) {
+  const auto state_of = [&](const char* verb) {
+    return care::parse_store_state(
+        stored_text(map, care::store_state_bucket, care::store_state_key(name, verb)));
+  };
+  const auto store = care::parse_store(name, stored_text(map, care::stores_bucket, name), name);
+  std::string error = store.ok() ? "" : store.error().message();
+  for (const char* const verb : {"run", "prune", "verify"})
+    if (error.empty()) error = state_of(verb).error;
+  json.begin_object().put("name", name).key("heard").number(state_of("run").succeeded_s);
+  json.put("error", error)
+      .put_boolean("store", true)
+      .put_number("damaged", state_of("damage").lines.size());
+  if (estate != nullptr && store.ok()) put_lag(json, *estate, name, now_s, &*store);
+  json.end_object();
 }
 
 void put_site_states(Json& json, const map::Map& map, const care::Estate* estate, int64_t now_s) {
@@ -139,6 +161,8 @@ void put_site_states(Json& json, const map::Map& map, const care::Estate* estate
     if (estate != nullptr) put_lag(json, *estate, name, now_s);
     json.end_object();
   }
+  for (const auto& [name, text] : bucket_or_none(map, care::stores_bucket).pairs)
+    put_store_state(json, map, name, estate, now_s);
   json.end_array();
 }
 

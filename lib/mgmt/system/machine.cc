@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <set>
 
 #include "api/fields.h"
@@ -11,6 +12,7 @@
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/policy.h"
 #include "backup/volumecare/site_config.h"
+#include "backup/volumecare/store_config.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/replica_rules.h"
 #include "cluster/map/row_walk.h"
@@ -40,8 +42,10 @@ std::string policy_name_for(const care::Config& config, const map::MovedRow& row
 }
 
 bool has_site(const map::Map& map, const std::string& name) {
-  const auto sites = map.buckets.find(sites_bucket);
-  return sites != map.buckets.end() && sites->second.pairs.contains(name);
+  return std::ranges::any_of(std::array{sites_bucket, care::stores_bucket}, [&](const char* kind) {
+    const auto bucket = map.buckets.find(kind);
+    return bucket != map.buckets.end() && bucket->second.pairs.contains(name);
+  });
 }
 
 Status check_has_sites(const map::Map& map, const std::string& name, const care::Policy& policy) {

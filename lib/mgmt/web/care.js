@@ -32,11 +32,12 @@ function entities(care) {
 }
 
 function sites(care) {
-  const state = site => site.error ? badge('warning', 'failing') : site.late ? badge('warning', `${count(site.late)} late`)
+  const state = site => site.damaged ? badge('critical', 'damaged') : site.error ? badge('warning', 'failing')
+    : site.late ? badge('warning', `${count(site.late)} late`)
     : site.sent > 0 && site.heard ? badge('ok', 'in time') : site.sent === 0 ? badge('note', 'nothing to send')
       : badge('unknown', 'unknown');
   return care.sites.length === 0 ? empty('This cluster knows no other site.') : table([
-    { title: 'Site', class: 'wide', cell: site => [site.name, site.error && h('p.dim', site.error)] },
+    { title: 'Site', class: 'wide', cell: site => [site.name, site.store && ' (store)', site.error && h('p.dim', site.error)] },
     { title: 'State', cell: state },
     { title: 'Greatest lag', class: 'number', cell: site => site.sent ? span(site.lag) : '–' },
     { title: 'Sent there', class: 'number', cell: site => site.sent ?? '–' },
@@ -66,7 +67,7 @@ export function careOverview({ query }) {
     findings.length > 0 && card('findings', 'Problems', null, known(care, () => findingList(findings))),
     card('entities', 'Recovery points', search('Search names, policies, states', paging(query).match), known(care, entities),
       commands(care.data?.configured === false ? 'sp-vcctl config edit' : 'sp-vcctl status')),
-    card('sites', 'Replication to other sites', null, known(care, sites), commands('sp-replicate status')),
+    card('sites', 'Other sites and backup stores', null, known(care, sites), commands('sp-replicate status', 'sp-backup status')),
     card('plans', 'Failover plans', null, known(care, plans), commands('sp-dr list')),
   ];
 }

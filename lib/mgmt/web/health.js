@@ -20,9 +20,11 @@ export function careFindings(care) {
   for (const [state, text] of [['late', 'late recovery points'], ['misconfigured', 'no recovery points, by mistake']])
     add(states[state], 'warning', `${several(states[state] ?? 0, 'machine or volume has', 'machines or volumes have')} ${text}`, 'sp-vcctl status');
   for (const site of care.sites) {
-    const fix = shell('sp-replicate status', site.name);
-    add(site.error, 'warning', `site ${site.name}: ${site.error}`, fix);
-    add(site.late, 'warning', `site ${site.name} has ${several(site.late ?? 0, 'point')} older than the objective`, fix);
+    const fix = shell(site.store ? 'sp-backup status' : 'sp-replicate status', site.name);
+    const who = `${site.store ? 'store' : 'site'} ${site.name}`;
+    add(site.damaged, 'critical', `${who} has damaged backups`, fix);
+    add(site.error, 'warning', `${who}: ${site.error}`, fix);
+    add(site.late, 'warning', `${who} has ${several(site.late ?? 0, 'point')} older than the objective`, fix);
   }
   for (const plan of care.plans) {
     add(plan.state === 'superseded', 'critical', `site ${plan.owner} has taken plan ${plan.name} over, and this one has not given it up`, shell('sp-dr show', plan.name));

@@ -1,9 +1,12 @@
 #include "tools/check/facts.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "backup/volumecare/coverage.h"
 #include "backup/volumecare/run.h"
+#include "backup/volumecare/store_config.h"
 #include "tools/dr/readiness.h"
 #include "tools/replicate/verbs.h"
 #include "tools/vcctl/cluster.h"
@@ -66,6 +69,41 @@ void add_received(const care::Estate& estate, const std::string& site, CareFacts
     if (!least || lag.lag_s - lag.objective_s < least->lag_s - least->objective_s) least = lag;
   }
   if (least) facts.lags.push_back(*least);
+}
+
+// For the alarms a store is a site. A run with nothing to upload does not ask it, so only a failed
+// run counts as silence.
+void add_store(const care::Estate& estate, const care::StoreConfig& store,
+               const vcctl::Bucket& states, CareFacts& facts) {
+  const auto state_of = [&](const char* verb) {
+    return care::parse_store_state(states.value(care::store_state_key(store.name, verb)));
+  };
+  const size_t first_lag = facts.lags.size();
+  const care::StoreState run = state_of("run"), damage = state_of("damage");
+  facts.sites.push_back({store.name, add_sent(estate, store.name, facts),
+                         run.error.empty() ? facts.now_s : run.succeeded_s, run.error});
+  for (CareFacts::Lag& lag : std::span(facts.lags).subspan(first_lag))
+    lag.objective_s = store.lag_max_s(lag.objective_s);
+  for (const std::string& point : damage.lines)
+    facts.sites.back().bad_copies.push_back(fmt::format(
+        "backup {} in store {} is damaged: see DAMAGE in sp-backup(8)", point, store.name));
+  for (const char* const verb : {"prune", "verify"})
+    if (const std::string error = state_of(verb).error; !error.empty())
+      facts.problems.push_back(
+          {"store " + store.name, fmt::format("'sp-backup {}' has failed: {}", verb, error)});
+}
+
+Status add_stores(vcctl::Cluster& cluster, const care::Estate& estate, CareFacts& facts) {
+  SP_TRY(const vcctl::Bucket stores, cluster.read(care::stores_bucket));
+  if (stores.pairs.empty()) return {};
+  SP_TRY(const vcctl::Bucket states, cluster.read(care::store_state_bucket));
+  for (const auto& [name, text] : stores.pairs) {
+    if (const auto store = care::parse_store(name, text, name); store.ok())
+      add_store(estate, *store, states, facts);
+    else
+      facts.problems.push_back({"store " + name, store.error().message()});
+  }
+  return {};
 }
 
 // Returns the sites that they name.
@@ -132,10 +170,12 @@ Result<CareFacts> look_at_care(vcctl::Cluster& cluster) {
       facts.sites.back().bad_copies.push_back(text.text_or_empty());
     add_received(view->estate, name, facts);
   }
+  SP_CHECK(add_stores(cluster, view->estate, facts));
   std::set<std::string> named = add_plans(view->estate, plans, facts);
   named.merge(care::wanted_sites(view->estate));
   for (const std::string& name : named)
-    if (!view->sites.contains(name)) facts.unknown_sites.push_back(name);
+    if (std::ranges::count(facts.sites, name, &CareFacts::Site::name) == 0)
+      facts.unknown_sites.push_back(name);
   return facts;
 }
 

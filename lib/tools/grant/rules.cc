@@ -17,6 +17,7 @@ enum Need : uint32_t {
   disks = 1 << 4,
   ssh_key = 1 << 5,
   series_password = 1 << 6,
+  rclone_config = 1 << 7,
 };
 
 struct UserNeeds {
@@ -26,6 +27,7 @@ struct UserNeeds {
 
 // Each of them may also read sp.toml and the public keys of the nodes.
 constexpr UserNeeds known_users[] = {
+    {"sp-backup", cluster_key | api_token | rclone_config},
     {"sp-beacon", cluster_key},
     {"sp-direct", cluster_key},
     {"sp-mgmt", cluster_key | accepted_tokens | certificate | series_password},
@@ -78,6 +80,7 @@ std::vector<Rule> rules_of(const cli::Config& config, const cli::NodeConfig* nod
     allow(certificate, config.cert_key_file);
     allow(series_password, beside(real_path, "series.password"));
     allow(ssh_key, beside(config.path, "replicate.key"));
+    allow(rclone_config, beside(config.path, "rclone.conf"));
     if (node == nullptr) continue;
     for (const auto& [instance, server] : node->servers)
       for (const std::string& disk : server.disks)

@@ -28,6 +28,7 @@ class Station {
   ~Station();
 
   sites::Home& home() { return *home_; }
+  io::RealHost& real() { return *real_; }
   // Tries its addresses in turn, each for `patience`. Code::unreachable: none answers.
   Result<std::unique_ptr<sites::Caller>> connect(const std::string& site,
                                                  io::Duration patience = std::chrono::seconds(60));

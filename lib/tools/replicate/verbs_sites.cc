@@ -6,6 +6,7 @@
 
 #include "api/calls/buckets.h"
 #include "backup/sites/home.h"
+#include "backup/volumecare/store_config.h"
 #include "backup/volumecare/times.h"
 #include "tools/cli/nearest_word.h"
 #include "tools/cli/text_file.h"
@@ -44,6 +45,12 @@ Error no_site(const std::string& name) {
           fmt::format("there is no site {}: see 'sp-replicate site list'", care::in_quotes(name))};
 }
 
+Status check_is_no_store(cli::Remote& remote, const std::string& name, Code code) {
+  SP_TRY(const Bucket stores, read_bucket(remote, care::stores_bucket));
+  if (!stores.pairs.contains(name)) return {};
+  return Error(code, fmt::format("{0} is a store, not a site: see 'sp-backup status {0}'", name));
+}
+
 Result<std::string> read_input(const std::string& file) {
   if (file != "-") return cli::read_text(file, cli::Secrecy::open);
   std::string bytes(care::sectioned_bytes_max + 1, '\0');
@@ -72,6 +79,7 @@ Status set_site(cli::Remote& remote, const Values& v) {
   SP_TRY(const api::Site parsed, api::parse_site(v.site, text, v.file));
   SP_TRY(const cli::Config config, remote.config());
   SP_TRY(const Bucket bucket, read_bucket(remote, api::sites_bucket));
+  SP_CHECK(check_is_no_store(remote, v.site, Code::exists));
   SP_CHECK(api::check_among(parsed, sound_sites(remote, bucket.pairs, v.site),
                             api::location_id(config.cluster_id)));
   if (!parsed.template_name.empty())
@@ -182,8 +190,9 @@ Status print_authorized_keys(cli::Remote& remote, const Values&) {
 Result<std::vector<std::string>> sites_meant(cli::Remote& remote, const Values& v) {
   SP_TRY(const Bucket bucket, read_bucket(remote, api::sites_bucket));
   if (!v.site.empty()) {
-    if (!bucket.pairs.contains(v.site)) return no_site(v.site);
-    return std::vector<std::string>{v.site};
+    if (bucket.pairs.contains(v.site)) return std::vector<std::string>{v.site};
+    SP_CHECK(check_is_no_store(remote, v.site, Code::not_found));
+    return no_site(v.site);
   }
   std::vector<std::string> names;
   for (const auto& [name, one] : sound_sites(remote, bucket.pairs))

@@ -66,10 +66,11 @@ Result<std::vector<std::string>> warnings_of(Cluster& cluster, const keeper::Vie
   }
   for (const auto& [name, policy] : estate.config.policies)
     for (const std::string& site : policy.remotes)
-      if (!view.sites.contains(site))
+      if (!estate.delays_s.contains(site))
         warnings.push_back(fmt::format(
-            "policy {0} sends to {1}, which is no site yet: sp-replicate site set {1} FILE", name,
-            site));
+            "policy {0} sends to {1}, which is no site yet: sp-replicate site set {1} FILE, or "
+            "sp-backup store set {1} FILE",
+            name, site));
   for (const care::Problem& problem : care::problems_of(estate))
     warnings.push_back(care::shown_entity(estate, problem.entity) + ": " + problem.text);
   for (const care::Problem& lapse : care::lapses_of(estate))

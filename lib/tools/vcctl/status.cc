@@ -110,8 +110,8 @@ cli::Table table_of_points(const keeper::View& view, const care::Standing& stand
   for (const care::KeptPoint& kept : standing.points) {
     const care::Point& point = *kept.point;
     std::string sites;
-    for (const api::Site* const site : sites_with(view, point))
-      sites += (sites.empty() ? "" : ",") + site->name;
+    for (const auto& [name, delay_s] : view.estate.delays_s)
+      if (point.is_at(name)) sites += (sites.empty() ? "" : ",") + name;
     table.add({care::time_text(point.time_s), point.slot,
                care::age_text(view.now.host_s - point.time_s),
                fmt::format("{}/{}", point.snapshots.size(), point.of),

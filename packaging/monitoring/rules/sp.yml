@@ -1082,7 +1082,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'copies at site {{ $labels.site }} are not what was sent'
-          when: 'The copy of a virtual machine or backup at another site differs from the original or is damaged. The last run of the command "sp-replicate verify" found this.'
+          when: 'The copy of a virtual machine or backup at another site or in a store differs from the original or is damaged. The command "sp-replicate verify" or "sp-backup verify" found this.'
           fix: 'sp-check sites'
       - alert: SiteFarBehind
         expr: |
@@ -1093,7 +1093,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'site {{ $labels.site }} is over four times the objective behind, for {{ $value | printf "%.0f" }} machines or volumes'
-          when: 'The newest recovery point at another site is older than 4 times the objective, which is the lag that the policy allows. The alarm also fires if a backup has waited one day to be sent.'
+          when: 'The newest recovery point at another site or in a store is older than 4 times the objective, which is the lag that the policy allows. The alarm also fires if a backup has waited one day to be sent.'
           fix: 'sp-replicate status {{ $labels.site }}'
       - alert: SiteLate
         expr: |
@@ -1104,7 +1104,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'site {{ $labels.site }} misses the objective for {{ $value | printf "%.0f" }} machines or volumes'
-          when: 'The newest recovery point at another site is older than the objective, which is the lag that the policy allows. The alarm also fires if a backup has waited 6 hours to be sent.'
+          when: 'The newest recovery point at another site or in a store is older than the objective, which is the lag that the policy allows. The alarm also fires if a backup has waited 6 hours to be sent.'
           fix: 'sp-replicate status {{ $labels.site }}'
       - alert: SiteUnreachable
         expr: |
@@ -1113,7 +1113,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'site {{ $labels.site }} does not answer'
-          when: 'The runs of sp-replicate cannot reach another site.'
+          when: 'The runs of sp-replicate cannot reach another site, or the runs of sp-backup fail. For a store, see "sp-backup store list".'
           fix: 'sp-replicate site list'
       - alert: SiteUnknown
         expr: |

@@ -1,0 +1,65 @@
+// Index: the points and notes of one cluster in a store, as far as their names tell.
+//
+// A point exists from the moment that its file is complete. The spare copy is written after the
+// file, and deleted before it. So a bad file with a spare is damage, and a bad file without one is
+// an interrupted upload. Thread rule: one reactor. The Index outlives its tasks.
+#pragma once
+#include "backup/stores/format.h"
+#include "backup/stores/object_store.h"
+
+namespace sp::stores {
+
+// Code::not_found without the marker: the path is wrong, or a file system is not mounted.
+Task<Status> check_marker(ObjectStore& store);
+// The ids of the clusters that have a folder. Without any, the errors of check_marker().
+Task<Result<Names>> list_clusters(ObjectStore& store);
+
+// One object that should have this size. Code::damaged, which names it, if it is missing or cut, or
+// if `is_intact` refuses it.
+Task<Result<std::string>> get_checked(ObjectStore& store, std::string path, uint64_t size_bytes,
+                                      std::function<bool(std::string_view)> is_intact);
+
+struct IndexEntry {
+  PointName name;
+  std::optional<uint64_t> file_bytes, spare_bytes;  // nothing: it is not listed
+  int64_t changed_s = 0;
+};
+
+class Index {
+ public:
+  enum class Copy { file, spare };
+  Index(ObjectStore& store, std::string cluster) : store_(&store), cluster_(std::move(cluster)) {}
+  Task<Status> read();
+
+  ObjectStore& store() const { return *store_; }
+  const std::string& cluster() const { return cluster_; }
+  const std::map<std::string, IndexEntry>& entries() const { return entries_; }  // by id
+  const std::vector<IndexEntry>& unfinished() const { return unfinished_; }
+  const std::multimap<std::string, NoteName>& notes() const { return notes_; }  // by id
+  const IndexEntry* with_key(const std::string& key) const;  // the newest; null: none
+  bool is_damaged(const std::string& id) const;              // by a note, or it is missing
+  // The last note `ended` or `gone` of a chain, if it is newer than `serial`; else null.
+  const NoteName* ending(const std::string& full_id, uint64_t serial) const;
+  std::string folder_of(Copy copy) const;
+
+  Task<Result<std::string>> get_copy(IndexEntry entry, Copy copy);
+  Task<Result<PointFile>> get_point(std::string id);       // from either copy; Code::damaged
+  Task<Status> restore_copy(IndexEntry entry, Copy copy);  // from the other one
+  Task<Status> add_point(PointName name, PointFile file);  // sets the serial and the id
+  Task<Status> add_note(std::string id, NoteName::Kind kind, int64_t time_s);
+  Task<Status> remove_point(std::string id);
+
+ private:
+  void take_listing(const Objects& objects, Copy copy);
+  const NoteName* last_note(const std::string& id, NoteName::Kind one, NoteName::Kind other) const;
+
+  ObjectStore* store_;
+  std::string cluster_;
+  std::map<std::string, IndexEntry> entries_;
+  std::multimap<std::string, std::string> ids_by_key_;
+  std::vector<IndexEntry> unfinished_;
+  std::multimap<std::string, NoteName> notes_;
+  uint64_t serial_last_ = 0;
+};
+
+}  // namespace sp::stores

@@ -1,0 +1,36 @@
+// ObjectStore: where backups are kept. The real one runs rclone, and tests have one in memory.
+//
+// It promises little. A put that fails or is cancelled may leave all of the object, or its
+// beginning. What does not exist reads and lists as empty. So callers check all that they get.
+// Thread rule: one reactor. It outlives its tasks, and none is done inside the call that starts it.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "platform/base/task.h"
+
+namespace sp::stores {
+
+struct Object {
+  std::string name;  // below the listed folder; that of a folder ends with '/'
+  uint64_t size_bytes = 0;
+  int64_t changed_s = 0;
+};
+using Objects = std::vector<Object>;
+using Names = std::vector<std::string>;
+
+// A folder is "" or ends with '/'. Each failure has Code::unreachable, except Code::damaged for
+// an object that cannot be decrypted, or that its disk cannot read.
+class ObjectStore {
+ public:
+  enum class Depth { one_level, all_files };
+  virtual ~ObjectStore() = default;
+
+  virtual Task<Status> put(std::string path, std::string content) = 0;
+  // The contents of these objects, joined in any order, and cut off after `bytes_max`.
+  virtual Task<Result<std::string>> get(std::string folder, Names names, size_t bytes_max) = 0;
+  virtual Task<Result<Objects>> list(std::string folder, Depth depth) = 0;
+  virtual Task<Status> remove(std::string folder, Names names) = 0;
+};
+
+}  // namespace sp::stores

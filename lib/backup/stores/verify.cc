@@ -1,0 +1,181 @@
+#include "backup/stores/verify.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "backup/sites/link.h"
+#include "backup/stores/damage_record.h"
+
+namespace sp::stores {
+
+namespace {
+
+using State = Verdict::State;
+
+struct FaultCollector final : ReplayTarget {
+  Status damaged(const Error& error) override {
+    faults.push_back(error.message());
+    return {};
+  }
+  Names faults;
+};
+
+struct Checked {
+  Index* index;
+  PointName name;
+  Verdict verdict;
+  std::optional<Index::Copy> bad_copy{};
+};
+
+Task<Status> check_copy(Checked& checked, Index::Copy copy) {
+  SP_AWAIT_VALUE(const auto text,
+                 checked.index->get_copy(checked.index->entries().at(checked.name.id), copy));
+  if (text.ok() || text.error().code() != Code::damaged) co_return sites::status_of(text);
+  checked.verdict.state = State::degraded;
+  checked.verdict.faults.push_back(text.error().message());
+  checked.bad_copy = copy;
+  co_return {};
+}
+
+// `damaged`: the slots of the earlier points that are, by their ids.
+Task<Status> check_point(io::Reactor& reactor, Checked& checked, sites::Pairs& damaged,
+                         Progress progress) {
+  Index& index = *checked.index;
+  SP_AWAIT_CHECK(check_copy(checked, Index::Copy::file));
+  SP_AWAIT_CHECK(check_copy(checked, Index::Copy::spare));
+  SP_AWAIT(const PointFile file, index.get_point(checked.name.id));
+  FaultCollector found;
+  for (const StoredSnapshot& snapshot : file.snapshots)
+    SP_AWAIT_CHECK(replay(reactor, index, {snapshot}, {}, found, progress));
+  for (const std::string& id : file.chain) {
+    if (index.entries().contains(id) && !damaged.contains(id)) continue;
+    found.faults.push_back(damaged.contains(id)
+                               ? "it builds on the damaged point " + damaged[id]
+                               : fmt::format("it builds on {}*_{}.json, which is missing",
+                                             points_folder(index.cluster()), id));
+    break;
+  }
+  if (found.faults.empty()) co_return {};
+  checked.verdict.state = State::damaged;
+  std::ranges::copy(found.faults, std::back_inserter(checked.verdict.faults));
+  damaged[checked.name.id] = checked.verdict.slot;
+  co_return {};
+}
+
+void sort_newest_chain_first(std::vector<const StoredPoint*>& points) {
+  std::map<std::string, size_t> last_of_chain;
+  for (size_t i = 0; i < points.size(); ++i) last_of_chain[points[i]->full_id()] = i;
+  std::ranges::stable_sort(points, std::greater(), [&](const StoredPoint* point) {
+    return last_of_chain.at(point->full_id());
+  });
+}
+
+// `done` gets each point at once, so that an interruption loses no finding.
+Task<Result<Verdicts>> check_all(io::Reactor& reactor, Catalogue& catalogue, std::string entity,
+                                 Progress progress, std::function<Task<Status>(Checked&)> done) {
+  Verdicts verdicts;
+  sites::Pairs damaged;
+  for (const Catalogue::Unreadable& one : catalogue.unreadable()) {
+    Checked checked{
+        one.index,
+        one.name,
+        {one.index->cluster(), one.name.entity, one.name.slot, 0, State::damaged, {one.why}}};
+    damaged[one.name.id] = one.name.slot;
+    SP_AWAIT_CHECK(done(checked));
+    verdicts.push_back(checked.verdict);
+  }
+  auto points = catalogue.find(entity, "");
+  if (!points.ok() && verdicts.empty()) co_return points.error();
+  if (!points.ok()) co_return verdicts;
+  sort_newest_chain_first(*points);
+  for (const StoredPoint* const point : *points) {
+    Checked checked{point->index,
+                    point->name,
+                    {point->index->cluster(), point->entity(), point->slot(), point->stored_bytes}};
+    SP_AWAIT_CHECK(check_point(reactor, checked, damaged, progress));
+    SP_AWAIT_CHECK(done(checked));
+    verdicts.push_back(checked.verdict);
+  }
+  co_return verdicts;
+}
+
+// The points can be read without the marker, but no run uploads more.
+Task<Result<Verdicts>> with_marker(ObjectStore& objects, Verdicts verdicts) {
+  SP_AWAIT_VALUE(const auto marker, get_checked(objects, marker_name, sizeof marker_text - 1,
+                                                [](auto text) { return text == marker_text; }));
+  if (marker.ok()) co_return verdicts;
+  if (marker.error().code() != Code::damaged) co_return marker.error();
+  const std::string fault = marker.error().message() + ": 'sp-backup store set --yes' writes it";
+  verdicts.push_back({.state = State::degraded, .faults = {fault}});
+  co_return verdicts;
+}
+
+Task<Status> record_in_store(Checked& checked, int64_t now_s) {
+  Index& index = *checked.index;
+  const bool is_damaged = checked.verdict.state == State::damaged;
+  if (is_damaged != index.is_damaged(checked.name.id))
+    SP_AWAIT_CHECK(index.add_note(
+        checked.name.id, is_damaged ? NoteName::Kind::damaged : NoteName::Kind::intact, now_s));
+  if (!checked.bad_copy) co_return {};
+  SP_AWAIT_CHECK(index.restore_copy(index.entries().at(checked.name.id), *checked.bad_copy));
+  if (!is_damaged) checked.verdict.state = State::repaired;
+  co_return {};
+}
+
+struct Recorder {
+  Task<Status> record(Checked& checked) {
+    if (checked.index->cluster() != home.id()) co_return {};
+    const bool is_damaged = found[checked.name.id] = checked.verdict.state == State::damaged;
+    SP_AWAIT_VALUE(const Status noted, record_in_store(checked, home.now_s()));
+    if (!noted.ok()) checked.verdict.faults.push_back(noted.error().message());
+    if (is_damaged) SP_AWAIT_CHECK(record_damage(home, store, *checked.index, found));
+    const std::string& key = checked.name.key;
+    if (!by_key.contains(key) || checked.index->with_key(key)->name.id != checked.name.id)
+      co_return {};
+    SP_AWAIT_RETURN(
+        tag_as_sent(home, by_key.at(key)->point, store, is_damaged ? sent::damaged : sent::stored));
+  }
+
+  sites::Home& home;
+  const std::string& store;
+  std::map<std::string, const LocalPoint*> by_key{};
+  std::map<std::string, bool> found{};  // whether each point is damaged, by id
+};
+
+}  // namespace
+
+Task<Result<Verdicts>> verify_points(io::Reactor& reactor, ObjectStore& objects,
+                                     Catalogue::Filter filter, Progress progress) {
+  Catalogue catalogue(objects);
+  SP_AWAIT_CHECK(catalogue.read(filter));
+  SP_AWAIT(Verdicts verdicts, check_all(reactor, catalogue, filter.entity, std::move(progress),
+                                        [](Checked&) { return Task<Status>(Status()); }));
+  SP_AWAIT_RETURN(with_marker(objects, std::move(verdicts)));
+}
+
+Task<Result<Verdicts>> verify_and_record(sites::Home& home, ObjectStore& objects, std::string store,
+                                         Catalogue::Filter filter, Progress progress) {
+  const auto locals = local_points(home.map(), store);  // before the listing, as a run may add one
+  Catalogue catalogue(objects);
+  SP_AWAIT_CHECK(catalogue.read(filter));
+  Recorder recorder{home, store};
+  for (const auto& [serial, local] : locals) {
+    recorder.by_key[local.key] = &local;
+    if (is_lost(local, home, store, catalogue)) SP_AWAIT_CHECK(record_loss(home, store, local));
+  }
+  SP_AWAIT(Verdicts verdicts,
+           check_all(home.host().reactor, catalogue, filter.entity, std::move(progress),
+                     [&recorder](Checked& one) { return recorder.record(one); }));
+  Index& own = catalogue.indexes().try_emplace(home.id(), objects, home.id()).first->second;
+  SP_AWAIT_CHECK(record_damage(home, store, own, recorder.found));
+  SP_AWAIT(const Names losses, recorded_losses(home, store));
+  for (const std::string& point : losses) {
+    const std::string fault = fmt::format("{} has vanished from {}; --accept-loss ends this report",
+                                          point, points_folder(home.id()));
+    verdicts.push_back({.cluster = home.id(), .state = State::damaged, .faults = {fault}});
+  }
+  SP_AWAIT_RETURN(with_marker(objects, std::move(verdicts)));
+}
+
+}  // namespace sp::stores

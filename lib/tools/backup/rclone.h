@@ -1,0 +1,17 @@
+// The ObjectStore that runs rclone(1), once for each operation.
+// Thread rule: the reactor's. Other threads wait for the programs.
+#pragma once
+#include "backup/stores/object_store.h"
+
+namespace sp::io {
+class RealHost;
+}
+
+namespace sp::backup {
+
+// `path`: an absolute directory, or REMOTE:PATH. Only a remote needs `config_file`, which must not
+// be open to other users.
+Result<std::unique_ptr<stores::ObjectStore>> open_rclone(io::RealHost& real, std::string path,
+                                                         const std::string& config_file);
+
+}  // namespace sp::backup
