@@ -39,6 +39,7 @@ parts=( # name, whether it needs root, command, title (none if the command print
   "members|root|members|Members of a system"
   "points|root|points|Recovery points"
   "sites||sites_bench.sh|Other sites"
+  "backup||backup_bench.sh|Backups"
   "streams||streams|Streams, images and moves"
   "metrics||scrape.sh|Metrics"
   "series||series|Series"

@@ -55,7 +55,7 @@ make_debian() {
   # The systems reach each other only: what apt will want waits in its cache.
   cp "$dir"/packages/*.deb "$debian/tmp/"
   chroot "$debian" sh -c 'apt-get -qq update && apt-get -qq install -y --download-only /tmp/*.deb && rm /tmp/*.deb' >/dev/null
-  chroot "$debian" apt-get -qq install -y --download-only --no-install-recommends "${monitoring_packages[@]}" >/dev/null
+  chroot "$debian" apt-get -qq install -y --download-only --no-install-recommends "${monitoring_packages[@]}" rclone acl >/dev/null
 }
 
 # With an empty drive, and what sp-block needs of the kernel.

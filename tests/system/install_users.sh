@@ -155,6 +155,20 @@ test_other_paths_and_sites() {
   on 2 'sp-snap list | grep vc-name=web1'
   on 1 "$(declare -f open_a_lane); open_a_lane" || fail "a further connection does not reach its session"
   on 2 'su sp-repl -c "[ ! -r /etc/sp/token ] && [ ! -r /var/lib/sp/keys/node.key ] && [ ! -w /run/sp/grant ]"'
+
+  step "the units of sp-backup use an encrypted directory that root has written to"
+  on 1 'set -e
+    apt-get install -y --no-install-recommends rclone acl >/dev/null
+    install -d -m 700 /srv/backup
+    setfacl -m u:sp-backup:rwx,d:u:sp-backup:rwx /srv/backup
+    printf "[safe]\ntype = crypt\nremote = /srv/backup\npassword = %s\n" "$(rclone obscure secret)" | install -m 600 /dev/stdin /etc/sp/rclone.conf
+    printf "[store:vault]\npath = safe:\nevery = 0\n" | sp-backup store set vault -
+    sp-vcctl config show | sed "s/= rome/& vault/" | sp-vcctl config set -
+    sp-backup run
+    sp-vcctl take web1
+    for unit in sp-backup sp-backup-prune sp-backup-verify; do systemctl enable --now $unit@vault.timer; systemctl start $unit@vault; done
+    sp-backup list vault | grep increment
+    sp-backup store list --json | jq -e ".[0] | .pruned != \"\" and .verified != \"\""'
   ! on 1 'journalctl -u sp-grant | grep refused' || fail "a service was denied a file"
 }
 

@@ -45,6 +45,7 @@ class StampDevice final : public client::BlockDevice,
     complete(std::move(done));
   }
   void write_zeroes(uint64_t offset, uint64_t size, Done done) override {
+    if (cluster_.map().volumes.contains(volume_)) content_ = cluster_.content_of(volume_);
     for (const auto& [block, value] : content_)
       if (block >= block_at(offset) && block < block_at(offset + size))
         put(uint64_t{block} * limits::block_bytes, {});
@@ -88,7 +89,7 @@ class StampDevice final : public client::BlockDevice,
   ModelCluster& cluster_;
   VolumeId volume_;
   uint64_t size_bytes_;
-  Content content_;  // when it was attached
+  Content content_;  // when it was attached, or last zeroed
 };
 
 class ModelHome final : public sites::Home {
@@ -235,6 +236,10 @@ Result<std::unique_ptr<dr::Peer>> ModelSite::dial(ModelSite& other) {
   auto session = std::make_unique<ModelSession>(calendar_, *this, other);
   SP_CHECK(session->open(site, other.site));
   return std::unique_ptr<dr::Peer>(std::move(session));
+}
+
+std::unique_ptr<sites::Home> ModelSite::home() {
+  return std::make_unique<ModelHome>(calendar_, cluster);
 }
 
 dr::DialPeer ModelSite::dialer(ModelSite* other) {

@@ -15,6 +15,7 @@ class ModelSite final : public vcctl::Cluster {
 
   // A session with `other`, which accepts it as this site.
   Result<std::unique_ptr<dr::Peer>> dial(ModelSite& other);
+  std::unique_ptr<sites::Home> home();
   // For the verbs of sp-dr. `other`: null: it does not answer.
   dr::DialPeer dialer(ModelSite* other);
 

@@ -59,9 +59,9 @@ class Oracle {
   // `restored`: the volumes that 'clone LABEL latest' has made, or why it has failed.
   std::string check_latest(const ModelSite& site, const std::string& label,
                            const Result<std::vector<VolumeId>>& restored) const;
+  bool may_expire(const SeenPoint& point, int64_t span_s) const;
 
  private:
-  bool may_expire(const SeenPoint& point, int64_t span_s) const;
   bool may_ask_for_a_choice(const ModelSite& site, const std::vector<SeenPoint>& points,
                             const SeenPoint& newest) const;
   void drop_overtaken_undo_points(std::vector<SeenPoint>& points) const;

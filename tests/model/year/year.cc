@@ -29,8 +29,9 @@ bool lacks_room_of_site(const Status& status) {
 
 }  // namespace
 
-Year::Year(uint64_t seed, Tally& tally, bool with_customers)
+Year::Year(uint64_t seed, Tally& tally, bool with_customers, bool with_store)
     : with_customers_(with_customers), random_(seed), tally_(tally), calendar_(seed) {
+  if (with_store) backups_ = std::make_unique<Backups>(calendar_, "every = 0\n");
   build_site(0);
   build_site(1);
   if (with_customers) set_up_customers();
@@ -65,15 +66,17 @@ void Year::build(size_t index) {
   cluster.settle(true);
   store_policies(place);
   store_site(place);
+  if (backups_) must(backups_->set_store(*place.site), "store");
   if (index != 2) store_plan(place);
 }
 
 void Year::store_policies(Place& place) {
   const Gold& gold = place.gold;
   std::string text = fmt::format(
-      "[volumecare]\nmode = primary_backup\nremote = {}\npace = 1000\n[template:{}]\npolicy = "
+      "[volumecare]\nmode = primary_backup\nremote = {} {}\npace = 1000\n[template:{}]\npolicy = "
       "gold\n[policy:gold]\nevery = 1d\nlast = {}\nmonthly = {}  # a comment\n",
-      site_names[index_of(other_than(place))], place.template_name, gold.last, gold.monthly);
+      site_names[index_of(other_than(place))], backups_ ? store_name : "", place.template_name,
+      gold.last, gold.monthly);
   if (gold.after_delete_s != 0) text += fmt::format("after-delete = {}s\n", gold.after_delete_s);
   if (gold.remote_after_delete_s != 0)
     text += fmt::format("remote.after-delete = {}s\n", gold.remote_after_delete_s);
@@ -148,6 +151,7 @@ void Year::run_timers() {
   for (Place& place : places_)
     if (place.timers_run) run_care(place);
   for (Place& place : places_) judge(place);
+  if (backups_) use_store();
   for (Place& place : places_)
     if (place.timers_run && link_is_up_) run_replication(place);
 }

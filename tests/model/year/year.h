@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "model/year/backups.h"
 #include "model/year/customers.h"
 #include "model/year/oracle.h"
 #include "platform/io/random.h"
@@ -21,7 +22,7 @@ using Tally = std::map<std::string, uint64_t>;
 class Year {
  public:
   // With customers, tenants and two clouds work beside all that, and no site is destroyed.
-  Year(uint64_t seed, Tally& tally, bool with_customers);
+  Year(uint64_t seed, Tally& tally, bool with_customers, bool with_store);
   // What went wrong, with the steps that led there; empty: nothing.
   std::string live();
 
@@ -104,6 +105,12 @@ class Year {
   void switch_guests(Place& place);
   void fail_guests_over(Place& place);
 
+  // year_store.cc: what the timers of sp-backup do.
+  void use_store();
+  bool draw_store_faults();  // false: there are none
+  void upload_to_store(Place& place);
+  void prune_the_store(Place& place);
+
   const bool with_customers_;
   io::SeededRandom random_;
   Tally& tally_;
@@ -113,7 +120,8 @@ class Year {
   Oracle oracle_{calendar_};
   std::array<Place, 3> places_;  // the first and the last are members of one system
   Customers customers_;
-  std::set<MachineId> touched_;  // the guests that the present step may change
+  std::unique_ptr<Backups> backups_;  // null: this year has no store
+  std::set<MachineId> touched_;       // the guests that the present step may change
   Place* guests_run_at_ = places_.data();
   bool link_is_up_ = true;
   MachineId machine_last_ = 0;

@@ -16,7 +16,8 @@ uint64_t setting(const char* name, uint64_t otherwise) {
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
-void live_years(bool with_customers, std::initializer_list<const char*> must_happen) {
+void live_years(bool with_customers, std::initializer_list<const char*> must_happen,
+                bool with_store = false) {
   constexpr uint64_t years_in_ci = 4;
   const uint64_t first = setting("SP_FIRST_YEAR", 1), years = setting("SP_YEARS", years_in_ci);
   Tally tally;
@@ -24,7 +25,7 @@ void live_years(bool with_customers, std::initializer_list<const char*> must_hap
     std::string wrong;
     {
       const Silence silence;
-      wrong = Year(seed, tally, with_customers).live();
+      wrong = Year(seed, tally, with_customers, with_store).live();
     }
     if (!wrong.empty()) FAIL_CHECK(wrong, "\nSP_FIRST_YEAR=", seed, " SP_YEARS=1 replays it");
   }
@@ -46,6 +47,13 @@ TEST_CASE("in a year with tenants and two clouds each machine keeps its owner an
   live_years(true, {"revert guest", "restore guest", "renew tenant", "drain guest",
                     "drain guest refused", "drain bulk", "drain bulk refused", "undelete point",
                     "switch guests", "switch guests refused", "fail guests over"});
+}
+
+TEST_CASE("in a year with a store that fails each listed point restores equal") {
+  live_years(false,
+             {"stored full", "stored increment", "stored resumed", "store run refused",
+              "pruned full", "pruned increment", "pruned unfinished", "store prune refused"},
+             true);
 }
 
 }  // namespace

@@ -1,0 +1,204 @@
+#!/usr/bin/env bash
+# backup_test.sh: sp-backup with real rclone. It follows the manual to back up machines, kills uploads and prunes at each step, damages objects, destroys
+# the cluster, and restores into images and into a new cluster.
+# The store is a directory. With BUCKET and REMOTES (a file with sections of rclone.conf) it is there, and encrypted: see backup_s3.sh.
+# shellcheck disable=SC1091,SC2154,SC2016 # what one_cluster.sh sets and evaluates
+set -euo pipefail
+. "$(dirname "$0")/one_cluster.sh"
+cd "$dir"
+real=$(command -v rclone) || fail "rclone is missing"
+mkdir bin bucket plain
+kind=alias
+[ -z "${BUCKET:-}" ] || kind=crypt
+printf '[safe]\ntype = %s\nremote = %s\npassword = %s\n' $kind "${BUCKET:-$dir/bucket}" "$(rclone obscure secret)" |
+  cat - "${REMOTES:-/dev/null}" | install -m 600 /dev/stdin rclone.conf
+store() { "$real" --config "$dir/rclone.conf" -q "$@"; }
+objects() { store lsf -R --files-only --format ps safe: | sort; }
+
+# With a number in the file `kill-at`, this rclone kills sp-backup during its change of that number. An upload then leaves half of its object.
+cat >bin/rclone <<END
+#!/usr/bin/env bash
+case " \$* " in *" rcat "* | *" delete "*) ;; *) exec $real "\$@" ;; esac
+number=\$(flock $dir/changes sh -c 'echo "\$0" >>$dir/changes; wc -l <$dir/changes' "\$*")
+[ "\$number" = "\$(cat $dir/kill-at 2>/dev/null)" ] || exec $real "\$@"
+if [[ \$* =~ --size=([0-9]+) ]]; then
+  half=\$((BASH_REMATCH[1] / 2))
+  head -c \$half | $real "\$@" --size=\$half
+fi
+kill -9 \$PPID
+END
+chmod +x bin/rclone
+PATH=$dir/bin:$PATH
+is_killed_at() { # number, argument of sp-backup...
+  local code=0
+  : >changes
+  echo "$1" >kill-at
+  { sp-backup "${@:2}"; } >said.log 2>&1 || code=$?
+  rm kill-at
+  [ "$code" = 0 ] || [ "$code" = 137 ] || fail "sp-backup ${*:2} has ended with $code"
+  [ "$code" = 137 ]
+}
+
+example() { # page, heading, number of the block: its lines
+  awk -v heading="$2" -v wanted="$3" '/^\.S[hs] / { is_in = substr($0, 5) == heading } /^\.Ed/ { prints = 0 } prints { gsub(/\\e/, "\\"); print }
+    is_in && /^\.Bd/ && ++count == wanted { prints = 1 }' "$root/man/$1" | grep '' || fail "$1 has no example $3 under '$2'"
+}
+follow() { example "$@" | bash -euo pipefail; }
+rows() { "$@" --format=tsv --no-header; }
+same() { [ "$1" = "$2" ] || fail "$3: '$1', not '$2'"; }
+refused() { # exit code, message, command...
+  local code=0
+  "${@:3}" >said.log 2>&1 || code=$?
+  same "$code" "$1" "the exit code of ${*:3}"
+  grep -qF -- "$2" said.log || fail "'$2' is missing"
+}
+set_store() { printf '[store:%s]\npath = %s\nmin-delete-delay = 0\n' "$1" "$2" | sp-backup store set "$1" -; }
+new_cluster() {
+  cluster up --nodes 1 --disks 1 --size 1G >/dev/null
+  cp -p rclone.conf cluster/
+}
+change() { # volume, command of qemu-io...: on the volume and on its file
+  local words=() command
+  for command in "${@:2}"; do words+=(-c "$command"); done
+  timeout 100 sp-attach "$1" --socket "$dir/nbd" >attach.log 2>&1 &
+  wait_for '[ -S nbd ]'
+  qemu-io -f raw "${words[@]}" "nbd+unix:///?socket=$dir/nbd" >/dev/null
+  qemu-io -f raw "${words[@]}" "$1" >/dev/null
+  kill $!
+  wait $! || true
+  rm -f nbd
+}
+extracts() { # store, entity, volume...
+  rm -rf out
+  sp-backup extract "$1" "$2" latest out >/dev/null
+  for volume in "${@:3}"; do cmp "$volume" "out/$volume.raw"; done
+}
+take() { sp-vcctl take "$1" >/dev/null; }
+upload() { take "$1" && rows sp-backup run vault "$@" | cut -f4; }
+
+echo "setting up, by the manual"
+new_cluster
+head -c 3M /dev/urandom >root
+head -c 2M /dev/urandom >data
+head -c 48M /dev/urandom >noise
+truncate -s 64M root
+truncate -s 1M small
+sp-tenant create acme >/dev/null
+for volume in root data; do
+  sp-volume import $volume --template demo <$volume >/dev/null
+  sp-volume update $volume --tag vmid=17 --iops 50000 >/dev/null
+done
+sp-tenant assign acme root data >/dev/null
+sp-volume create small --size 1M --template demo >/dev/null
+refused 2 'give an absolute directory' set_store other ':sftp,ssh=id:'
+follow sp-backup.8 'Setting up' 2
+refused 1 'has that path already' set_store other safe:
+set_store vault safe: >/dev/null
+sp-check sites
+
+echo "an upload is killed at each step"
+for ((step = 1; ; ++step)); do
+  change small "write -P $step $((step * 8))k 4k"
+  take small
+  is_killed_at $step run vault small || break
+  sp-backup run >/dev/null 2>&1
+  ! grep ' delete ' changes || fail "a run has deleted"
+done
+same $step 4 "the changes for one point, plus one"
+extracts vault small small
+
+echo "a large upload continues after its last complete part"
+change root 'write -s noise 8M 48M' 'write -z 1M 1M'
+take vmid=17
+is_killed_at 3 run vault vmid=17 || fail "the upload has too few parts"
+sp-backup run --json | jq -e '.[0] | .kind == "resumed" and .bytes < 40e6' >/dev/null
+extracts vault vmid=17 root data
+
+echo "the format can be read by hand"
+store copy safe: plain
+for file in plain/*/points/*vmid-17*; do
+  (cd plain/*/ && example sp-backup-format.5 EXAMPLES 1 | file=$dir/$file list=$dir/list bash) >hand.log 2>&1
+  sp-snap rename by-hand "hand$((++step))" >/dev/null
+done
+sp-volume export "hand$step" | cmp - root
+
+echo "a volume shrinks and grows inside a chain"
+same "$(upload vmid=17)" full "after the increments have outgrown the full copy"
+for size in 1M 3M; do
+  sp-volume resize data $size --yes >/dev/null
+  truncate -s $size data
+  change data 'write -P 7 4k 4k'
+  same "$(upload vmid=17)" increment "after a resize"
+done
+
+echo "a missing, cut or changed object"
+part=$(cd plain && find -- * -name '*.zst' -size +2500k -size -4000k)
+cp "plain/$part" part
+for damage in 'rm "$0"' 'truncate -s 1M "$0"' 'echo other bytes | dd of="$0" bs=1 seek=9999 conv=notrunc status=none'; do
+  cp part "plain/$part"
+  sh -c "$damage" "plain/$part"
+  rm -rf out
+  refused 9 "$part" sp-backup extract ./plain vmid=17 latest out
+  same "$(ls out)" data.raw "the images of a damaged point"
+done
+raw=$dir/bucket/$part
+[ $kind = alias ] || raw=$BUCKET/$(store backend encode safe: "$part")
+store cat "$raw" | tr a b >part
+store copyto --ignore-times part "$raw"
+refused 9 "$part" sp-backup verify
+same "$(grep -c '  damaged  ' said.log)" 2 "damaged points"
+refused 2 'is damaged' sp-check sites
+refused 9 "$part" sp-backup fetch vault vmid=17 "$(rows sp-backup list vault vmid=17 | awk 'NR == 1 { print $4 }')" --full
+
+echo "a wrong path or password, an empty listing and an unreachable store delete nothing"
+sp-vcctl config show | sed '/^remote\.[dm]/d' | sp-vcctl config set - >/dev/null 2>&1
+objects >before
+sed "s/^password = .*/password = $(rclone obscure other)/; s,/bucket$,/unmounted," rclone.conf | install -m 600 /dev/stdin other.conf
+refused 3 'sp-store-1 is missing' sp-backup prune --rclone-config other.conf
+RCLONE_EXCLUDE='*.json' refused 5 'nothing is deleted' sp-backup prune
+printf '[safe]\ntype = sftp\nhost = 127.0.0.1\nport = %s\npass = %s\n' $((port + 222)) "$(rclone obscure x)" >other.conf
+RCLONE_LOW_LEVEL_RETRIES=1 refused 7 'connection refused' sp-backup run --now --rclone-config other.conf
+refused 9 'has damaged points' sp-backup status
+objects | cmp - before
+
+echo "a prune is killed at each step"
+# Each attempt makes one change more than those before it have left.
+for step in 1 2 3 4; do
+  is_killed_at $step prune || fail "there was too little to prune"
+  [ "$(rows sp-backup list vault vmid=17 | tail -n 3 | cut -f5,8 | xargs)" = 'full ok increment ok increment ok' ] || fail "the last chain is touched"
+done
+sp-backup prune >/dev/null
+sp-backup run 2>/dev/null
+sp-backup verify >verify.log
+same "$(grep -c vmid=17 verify.log)" 3 "the points that are left"
+sp-check sites
+
+echo "a deleted machine, by the manual"
+for volume in root data; do sp-volume delete $volume --yes >/dev/null; done
+follow sp-backup.8 'Restoring a virtual machine' 1 >restore.log
+sp-volume export data | cmp - data
+
+echo "the cluster is destroyed: images, and a new cluster, by the manual"
+cluster down >/dev/null
+follow sp-recovery.7 'Only backups are left' 2 >images.log
+for volume in root data; do cmp $volume images/$volume.raw; done
+new_cluster
+follow sp-recovery.7 'Only backups are left' 1
+for volume in root data; do
+  sp-volume export $volume | cmp - $volume
+  same "$(sp-volume show $volume --json | jq -c '.[0] | [.tenant, .tags.vmid, .iops]')" '["acme","17",50000]' "the restored $volume"
+done
+
+echo "two clusters in one store, over SFTP"
+follow sp-backup.8 'Setting up' 2 >again.log
+timeout 300 "$real" --config rclone.conf --cache-dir cache serve sftp safe: --addr "127.0.0.1:$((port + 222))" --user "$(id -un)" --pass x \
+  --key "$(ssh-keygen -q -t ed25519 -N '' -f host_key && echo host_key)" --dir-cache-time 0 2>sftp.log &
+server=$!
+leave() { kill $server; }
+wait_for 'grep -q listening sftp.log'
+echo "user = $(id -un)" >>other.conf
+change data 'write -P 9 0 4k'
+same "$(upload vmid=17 --rclone-config other.conf)" increment "the upload over SFTP"
+refused 2 'several clusters' sp-backup extract vault vmid=17 latest two
+sp-backup extract vault vmid=17 latest two --rclone-config other.conf --cluster "$(sp-volume list --json | jq -r '.[0].globalId | sub("[.][^.]*$"; "")')" >/dev/null
+cmp data two/data.raw
