@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
@@ -18,6 +19,10 @@ namespace {
 constexpr uint32_t depth = limits::ublk_queue_depth;
 constexpr size_t sector_bytes = 512;  // in which the kernel counts, whatever the device has
 constexpr auto submit_pause = std::chrono::milliseconds(1);
+constexpr size_t all_buffers_bytes = size_t{depth} * UblkQueue::buffer_bytes;
+// A device is quiet if it moves less than all_buffers_bytes in this time.
+constexpr auto quiet_period = std::chrono::seconds(5);
+constexpr int drop_locked_pages = 24;  // MADV_DONTNEED_LOCKED, which glibc has only since 2.36
 
 int errno_of(Code code) {
   switch (code) {
@@ -30,7 +35,10 @@ int errno_of(Code code) {
 }  // namespace
 
 UblkQueue::UblkQueue(io::RealHost& host)
-    : host_(host), busy_(depth), submit_again_(host.host().reactor) {}
+    : host_(host),
+      busy_(depth),
+      submit_again_(host.host().reactor),
+      release_(host.host().reactor) {}
 
 UblkQueue::~UblkQueue() {
   device_.reset();  // drops what is under way before its memory goes
@@ -38,7 +46,7 @@ UblkQueue::~UblkQueue() {
   if (ring_made_) io_uring_queue_exit(&ring_);
   if (descriptors_ != nullptr)
     ::munmap(const_cast<ublk::IoDescriptor*>(descriptors_), descriptor_bytes_);
-  if (buffers_ != nullptr) ::munmap(buffers_, size_t{depth} * buffer_bytes);
+  if (buffers_ != nullptr) ::munmap(buffers_, all_buffers_bytes);
 }
 
 Result<std::unique_ptr<UblkQueue>> UblkQueue::open(io::RealHost& host, uint32_t device_number,
@@ -59,7 +67,7 @@ Status UblkQueue::set_up(uint32_t device_number) {
                              character_device_.number(), 0);
   if (descriptors == MAP_FAILED) return os::system_error("map requests", errno);
   descriptors_ = static_cast<const ublk::IoDescriptor*>(descriptors);
-  void* buffers = ::mmap(nullptr, size_t{depth} * buffer_bytes, PROT_READ | PROT_WRITE,
+  void* buffers = ::mmap(nullptr, all_buffers_bytes, PROT_READ | PROT_WRITE,
                          MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (buffers == MAP_FAILED) return os::system_error("memory for requests", errno);
   buffers_ = static_cast<std::byte*>(buffers);
@@ -117,6 +125,8 @@ void UblkQueue::serve(uint16_t tag) {
     case ublk::operation_read:
     case ublk::operation_write:
       if (size > buffer_bytes) return complete(tag, -EINVAL);
+      recent_bytes_ += size;
+      if (!std::exchange(has_pages_, true)) release_when_quiet();
       if (operation == ublk::operation_read)
         return bytes_->read(offset, {buffer, size}, std::move(done));
       return bytes_->write(offset, {buffer, size}, std::move(done));
@@ -154,6 +164,26 @@ Status UblkQueue::submit() {
       SP_ASSERT(submit().ok());
     });
   return ok_status();
+}
+
+void UblkQueue::release_when_quiet() {
+  release_.arm(quiet_period, [this] {
+    const bool is_quiet = std::exchange(recent_bytes_, 0) < all_buffers_bytes;
+    has_pages_ = !(is_quiet && release_buffers());
+    if (has_pages_) release_when_quiet();
+  });
+}
+
+// The driver copies the data of a new write on this thread, between any two instructions. So it is
+// not enough to see an empty ring: the buffers must be read-only first. The driver then copies
+// nothing, and tries that write again a few milliseconds later.
+bool UblkQueue::release_buffers() {
+  if (std::ranges::count(busy_, true) > 0 || io_uring_sq_ready(&ring_) > 0) return false;
+  const bool released = ::mprotect(buffers_, all_buffers_bytes, PROT_READ) == 0 &&
+                        io_uring_cq_ready(&ring_) == 0 &&
+                        ::madvise(buffers_, all_buffers_bytes, drop_locked_pages) == 0;
+  SP_ASSERT(::mprotect(buffers_, all_buffers_bytes, PROT_READ | PROT_WRITE) == 0);
+  return released;
 }
 
 void UblkQueue::abort() {

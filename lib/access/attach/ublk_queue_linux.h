@@ -40,6 +40,8 @@ class UblkQueue {
   void command(uint16_t tag, uint32_t operation, int result);
   void submit_soon();
   Status submit();
+  void release_when_quiet();
+  bool release_buffers();
 
   io::RealHost& host_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
@@ -51,7 +53,9 @@ class UblkQueue {
   std::byte* buffers_ = nullptr;
   std::vector<bool> busy_;  // by tag: with the BlockDevice
   std::unique_ptr<io::FdWatch> watch_;
-  io::Timer submit_again_;
+  io::Timer submit_again_, release_;
+  bool has_pages_ = false;     // in its buffers
+  uint64_t recent_bytes_ = 0;  // read and written since release_ was armed
   std::unique_ptr<client::BlockDevice> device_;
   std::unique_ptr<Unaligned>
       bytes_;  // of it: requests come in sectors, which may be parts of blocks
