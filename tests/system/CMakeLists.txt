@@ -20,6 +20,7 @@ endfunction()
 
 # These need root, /dev/fuse, loop devices, fio, nbdcopy and qemu-utils; without them they fail and say what is missing.
 sp_system(attach_fuse_test attach_fuse_test $<TARGET_FILE:attach_tool>)
+sp_system(attach_containers attach_containers_test $<TARGET_FILE:attach_tool>)
 sp_system(attach_nbd_test attach_nbd_test $<TARGET_FILE:attach_tool>)
 sp_system(kill_under_load kill_under_load 20)
 sp_system(partition partition_test 6)

@@ -89,7 +89,7 @@ create_old_cluster() {
   for node in 1 3; do must "$node" 'apt-get install -y --no-install-recommends ./old/sp_*.deb'; done
   must 2 'apt-get install -y --no-install-recommends ./old/*.deb'
   must 1 "$(command_of HARDENING 1) && $(command_of HARDENING 2)"
-  # The systems of all tests share the kernel's loop devices, which sp-block finds by a path with the id of the volume. Other tests use the first ids.
+  # The systems of all tests share the kernel's loop devices, which the earlier release finds by a path with the id of the volume. Other tests use the first ids.
   must 1 'for n in 1 2 3 4 5 6 7; do sp-volume create idle$n --size 4M --template default || exit; done'
   start_load 1 web1 1
 }

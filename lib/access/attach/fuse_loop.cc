@@ -78,10 +78,15 @@ void FuseLoop::create(const DeviceSpec& spec, std::unique_ptr<client::BlockDevic
       [this, id = spec.id, fd](Status status) {
         if (!status.ok()) return failed(id, std::move(status).error());
         serve(id, std::move(*fd));
-        const Volume& made = *volumes_.at(id);
-        find_sector_bytes(*made.device, made.spec.sector_bytes,
-                          [this, id](uint32_t found) { make_device(id, found); });
+        add_loop(id);
       });
+}
+
+void FuseLoop::add_loop(uint64_t id) {
+  Volume& volume = *volumes_.at(id);
+  volume.is_being_made = true;
+  find_sector_bytes(*volume.device, volume.spec.sector_bytes,
+                    [this, id](uint32_t found) { make_device(id, found); });
 }
 
 void FuseLoop::serve(uint64_t id, os::Fd fd) {
@@ -147,7 +152,6 @@ void FuseLoop::take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDe
   volume->created = std::move(created);
   struct Found {
     os::Fd fd;
-    std::optional<std::string> node;
     bool rested = false;
   };
   const auto found = std::make_shared<Found>();
@@ -157,9 +161,9 @@ void FuseLoop::take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDe
         SP_TRY(found->fd, place.store->fetch(place.held_name));
         found->rested = place.store->fetch(place.rested_name).ok();
         SP_CHECK(place.store->drop(place.rested_name));  // not true from the next request on
-        found->node = find_loop(place.file);
-        return found->node ? ok_status()
-                           : Status(Error(Code::not_found, "no loop device was made yet"));
+        return loop_candidates(place.file).empty()
+                   ? Status(Error(Code::not_found, "no loop device was made yet"))
+                   : ok_status();
       },
       [this, id, found](Status status) {
         if (status.ok()) {
@@ -167,44 +171,62 @@ void FuseLoop::take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDe
           if (!found->rested) status = volumes_.at(id)->channel->ask_again();
           if (!status.ok()) volumes_.at(id)->channel.reset();  // it has read nothing yet
         }
-        if (status.ok()) {
-          host_.host().log.info(
-              "device taken over",
-              {{"volume", id},
-               {"requests", found->rested ? "all were answered" : "the kernel repeats them"}});
-          Volume& taken = *volumes_.at(id);
-          taken.node = *found->node;
-          // The size may have changed meanwhile; this also proves that the device answers.
-          const uint64_t size = taken.device->size_bytes();
-          return jobs_.run([file = place(id).file, size,
-                            node = taken.node] { return resize_loop(node, file, size); },
-                           [this, id, size](Status resized) {
-                             // If the size has changed again, a call of resized() follows.
-                             if (!resized.ok() && volumes_.at(id)->device->size_bytes() == size)
-                               return failed(id, std::move(resized).error());
-                             finish(id, volumes_.at(id)->node);
-                           });
-        }
-        host_.host().log.warning(
-            "device cannot be taken over and is made anew; what had it open gets errors",
-            {{"volume", id}, {"why", status.error().message()}});
-        take_down(id, true, [this, id](const Status&) {
-          auto old = std::move(volumes_.at(id));
-          volumes_.erase(id);
-          create(old->spec, std::move(old->device), std::move(old->created));
-        });
+        if (!status.ok()) return replace(id, status.error());
+        take_over_loop(id, found->rested);
       });
+}
+
+// The mount is served again.
+void FuseLoop::take_over_loop(uint64_t id, bool rested) {
+  const uint64_t size = volumes_.at(id)->device->size_bytes();
+  const auto nodes = std::make_shared<std::vector<std::string>>();
+  jobs_.run(
+      [file = place(id).file, size, nodes] {
+        *nodes = confirm_loops(loop_candidates(file), file);
+        // The size may have changed meanwhile; this also proves that the device answers.
+        return nodes->empty() ? ok_status() : resize_loop(nodes->front(), file, size);
+      },
+      [this, id, rested, size, nodes](Status resized) {
+        if (nodes->empty()) return add_loop(id);  // the candidates were of other containers
+        Volume& taken = *volumes_.at(id);
+        // If the size has changed again, a call of resized() follows.
+        if (!resized.ok() && taken.device->size_bytes() == size)
+          return failed(id, std::move(resized).error());
+        host_.host().log.info(
+            "device taken over",
+            {{"volume", id},
+             {"requests", rested ? "all were answered" : "the kernel repeats them"}});
+        taken.node = nodes->front();
+        finish(id, taken.node);
+      });
+}
+
+void FuseLoop::replace(uint64_t id, const Error& why) {
+  host_.host().log.warning(
+      "device cannot be taken over and is made anew; what had it open gets errors",
+      {{"volume", id}, {"why", why.message()}});
+  take_down(id, true, [this, id](const Status&) {
+    auto old = std::move(volumes_.at(id));
+    volumes_.erase(id);
+    create(old->spec, std::move(old->device), std::move(old->created));
+  });
 }
 
 // Blocking: loop device, mount, the held descriptor and the folder, as far as they are there.
 Status FuseLoop::clear_mount(const Place& place, bool force, bool served) {
-  const auto node = find_loop(place.file);
+  auto nodes = loop_candidates(place.file);
   const std::string& path = place.mount_point;
-  if (node && !force) SP_CHECK(check_unused(*node));
+  if (!force) {
+    if (served) nodes = confirm_loops(std::move(nodes), place.file);
+    for (const std::string& node : nodes) SP_CHECK(check_unused(node));
+  }
   // Aborts the conversation, so that whatever waits for it gets an error. When nobody serves it,
   // taking down would wait for ever otherwise.
-  if (force || !served) ::umount2(path.c_str(), MNT_FORCE);
-  if (node) SP_CHECK(remove_loop(*node, place.file, force || !served));
+  if (force || !served) {
+    ::umount2(path.c_str(), MNT_FORCE);
+    nodes = confirm_loops(std::move(nodes), place.file);
+  }
+  for (const std::string& node : nodes) SP_CHECK(remove_loop(node, place.file, force || !served));
   if (::umount2(path.c_str(), force ? MNT_DETACH : 0) != 0 && errno != EINVAL && errno != ENOENT) {
     if (errno != EBUSY || ::umount2(path.c_str(), MNT_DETACH) != 0)
       return os::system_error("unmount " + path, errno);

@@ -47,6 +47,9 @@ class FuseLoop final : public Driver {
   struct Place;
   Place place(uint64_t id) const;
   void serve(uint64_t id, os::Fd fd);
+  void add_loop(uint64_t id);
+  void take_over_loop(uint64_t id, bool rested);
+  void replace(uint64_t id, const Error& why);
   void make_device(uint64_t id, uint32_t sector_bytes);
   void failed(uint64_t id, Error error);
   void finish(uint64_t id, Result<std::string> outcome);

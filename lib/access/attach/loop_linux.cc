@@ -15,6 +15,7 @@
 #include <sstream>
 
 #include "access/attach/mounts_linux.h"
+#include "platform/base/checksum.h"
 
 namespace sp::attach {
 
@@ -24,6 +25,7 @@ constexpr int free_loop_tries = 64;  // others may take the free device that the
 constexpr size_t users_named_max = 8;
 
 std::string base_name(const std::string& path) { return path.substr(path.rfind('/') + 1); }
+std::string folder_of(const std::string& path) { return path.substr(0, path.rfind('/')); }
 
 // Device nodes come from devtmpfs; where /dev is something else they are made here.
 Status ensure_node(const std::string& node) {
@@ -97,6 +99,44 @@ Error in_use(const std::string& node, const std::vector<std::string>& users) {
   return {Code::refused, text + "; close it first, or force to give its users errors"};
 }
 
+// Stands for the folder that contains the mount, and so differs between containers. A device
+// carries it as its size limit, far above the size of any volume. That is the only free value that
+// the kernel sets together with the backing file and shows in sysfs.
+uint64_t mark_of(const std::string& file) {
+  struct stat folder {};
+  if (::stat(folder_of(folder_of(file)).c_str(), &folder) != 0) return 0;
+  return uint64_t{1} << 62 | mix64(mix64(folder.st_dev) + folder.st_ino) >> 14 << 12;
+}
+
+enum class Match { none, path_only, path_and_mark };
+
+// From sysfs, since LOOP_GET_STATUS64 asks the file system, which may have nobody to answer it now.
+Match match_loop(const std::string& name, const std::string& file) {
+  const auto backing = os::read_small_file("/sys/block/" + name + "/loop/backing_file");
+  if (!backing.ok() || *backing != file) return Match::none;
+  const auto mark = os::read_small_file("/sys/block/" + name + "/loop/sizelimit");
+  if (!mark.ok()) return Match::none;
+  if (*mark == "0") return Match::path_only;
+  return *mark == std::to_string(mark_of(file)) ? Match::path_and_mark : Match::none;
+}
+
+bool is_mount_point(const std::string& path) {
+  struct statx info {};
+  return ::statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_TYPE, &info) == 0 &&
+         (info.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+}
+
+// Aborted file systems cannot be told apart. No device on any of them will work again.
+bool has_file_system_of(const std::string& node, const std::string& file) {
+  struct stat own {};
+  const bool is_aborted = ::stat(file.c_str(), &own) != 0;
+  const auto loop = os::open_fd(node, O_RDONLY);
+  if (!loop.ok()) return false;
+  loop_info64 info{};
+  if (::ioctl(loop->number(), LOOP_GET_STATUS64, &info) != 0) return is_aborted && errno != ENXIO;
+  return !is_aborted && info.lo_device == own.st_dev;
+}
+
 }  // namespace
 
 Status check_unused(const std::string& node) {
@@ -132,6 +172,7 @@ Result<std::string> make_loop(const std::string& file, uint64_t size_bytes, uint
     loop_config config{};
     config.fd = static_cast<uint32_t>(backing.number());
     config.block_size = sector_bytes;
+    config.info.lo_sizelimit = mark_of(file);
     config.info.lo_flags =
         LO_FLAGS_DIRECT_IO | LO_FLAGS_PARTSCAN | (read_only ? LO_FLAGS_READ_ONLY : 0);
     file.copy(reinterpret_cast<char*>(config.info.lo_file_name), LO_NAME_SIZE - 1);
@@ -153,16 +194,24 @@ Result<std::string> make_loop(const std::string& file, uint64_t size_bytes, uint
   return Error(Code::transient, "every free loop device was taken by others meanwhile; try again");
 }
 
-// From sysfs, since LOOP_GET_STATUS64 asks the file system, which may have nobody to answer it now.
-static bool is_loop_over(const std::string& name, const std::string& file) {
-  const auto backing = os::read_small_file("/sys/block/" + name + "/loop/backing_file");
-  return backing.ok() && *backing == file;
+std::vector<std::string> loop_candidates(const std::string& file) {
+  std::vector<std::string> unmarked;
+  for (const std::string& name : os::list_folder("/sys/block")) {
+    const Match match = match_loop(name, file);
+    if (match == Match::path_and_mark) return {"/dev/" + name};
+    if (match == Match::path_only) unmarked.push_back("/dev/" + name);
+  }
+  if (!is_mount_point(folder_of(file))) unmarked.clear();
+  return unmarked;
 }
 
-std::optional<std::string> find_loop(const std::string& file) {
-  for (const std::string& name : os::list_folder("/sys/block"))
-    if (name.starts_with("loop") && is_loop_over(name, file)) return "/dev/" + name;
-  return std::nullopt;
+std::vector<std::string> confirm_loops(std::vector<std::string> candidates,
+                                       const std::string& file) {
+  std::erase_if(candidates, [&file](const std::string& node) {
+    const Match match = match_loop(base_name(node), file);
+    return match == Match::none || (match == Match::path_only && !has_file_system_of(node, file));
+  });
+  return candidates;
 }
 
 Status remove_loop(const std::string& node, const std::string& file, bool force) {
@@ -177,7 +226,7 @@ Status remove_loop(const std::string& node, const std::string& file, bool force)
   // last close. Take that back.
   SP_TRY(const os::Fd loop, os::open_fd(node, O_RDONLY));
   // Or it is gone, and another program has taken its number already.
-  if (!is_loop_over(node.substr(node.rfind('/') + 1), file)) return ok_status();
+  if (match_loop(base_name(node), file) == Match::none) return ok_status();
   loop_info64 info{};
   if (::ioctl(loop.number(), LOOP_GET_STATUS64, &info) != 0) return ok_status();
   info.lo_flags &= ~static_cast<uint32_t>(LO_FLAGS_AUTOCLEAR);

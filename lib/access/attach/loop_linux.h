@@ -1,20 +1,28 @@
 // Loop devices, and who uses a block device. Blocking calls: for BlockingJobs. Below the seam.
 #pragma once
 #include <cstdint>
-#include <optional>
 #include <string>
+#include <vector>
 
 #include "platform/os/os_linux.h"
 
 namespace sp::attach {
 
 // Makes a loop device over `file` with direct I/O, sectors of this size, and its partitions; its
-// node, e.g. "/dev/loop3". Checks size and direct I/O afterwards.
+// node, e.g. "/dev/loop3". Checks size and direct I/O afterwards. In all these functions, `file`
+// lies in the root of a mount of its own.
 Result<std::string> make_loop(const std::string& file, uint64_t size_bytes, uint32_t sector_bytes,
                               bool read_only);
 
-// The loop device whose backing file is `file`. Does not touch the file, nor the device.
-std::optional<std::string> find_loop(const std::string& file);
+// The loop devices that may be over `file`. Another container can have a file with the same path,
+// and the devices of version 0.2.0 and earlier show only that path. Touches neither file nor
+// device.
+std::vector<std::string> loop_candidates(const std::string& file);
+
+// The candidates that are over `file`. Its file system must be served or aborted. For a device of
+// those versions, this waits for the file system that is below that device.
+std::vector<std::string> confirm_loops(std::vector<std::string> candidates,
+                                       const std::string& file);
 
 // Takes the loop device down. In use: Code::refused with the users named and nothing changed; or
 // with `force` the device goes at its last close.
