@@ -182,7 +182,7 @@ move_configuration() { # node, the line of a drop-in that names the new path
 test_upgrade_from() { # package
   step "an upgrade from services that run as root, under a mounted volume"
   local restart node
-  restart=$(lines_of PROCEDURE | grep -o 'systemctl.*')
+  restart=$(grep -m 1 -A 1 'systemctl try-restart sp-drive' "$root/man/sp-upgrade.7" | sed 's/\\e$/\\/; s/&&$//')
   fresh_systems 1 2 3
   install_on "$1" 1 2 3
   on 1 'sp-setup berlin 10.0.0.{1,2,3},/dev/nvme1n1'
