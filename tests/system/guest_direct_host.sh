@@ -6,7 +6,7 @@
 set -euo pipefail
 dir=/run/direct
 mkdir -p "$dir"/{state1,state2,state3,mnt,other}
-cp -r /share/bin /share/lib "$dir"
+cp -r /share/{bin,lib,share} "$dir"
 cd "$dir"
 export PATH=$dir/bin:$PATH SP_CONFIG=$dir/sp.toml SP_NODE=1
 declare -A pid
