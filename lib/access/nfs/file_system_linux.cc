@@ -11,6 +11,7 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "access/nfs/child_linux.h"
 #include "access/nfs/ganesha_config.h"
 #include "cluster/map/share_options.h"
 #include "platform/base/reason.h"
@@ -92,6 +93,22 @@ os::Fd open_beneath(const std::string& root, std::initializer_list<const char*> 
   return folder;
 }
 
+}  // namespace
+
+// As the kernel sees it, the physical sector of a device may have 512 bytes.
+Result<std::vector<std::string>> mkfs_command(bool xfs, bool wipe, const std::string& node) {
+  SP_TRY(const std::string program,
+         xfs ? find_program("mkfs.xfs", "xfsprogs") : find_program("mkfs.ext4", "e2fsprogs"));
+  std::vector<std::string> words{program, "-q"};
+  if (xfs) words.insert(words.end(), {"-f", "-s", "size=4096"});
+  if (xfs && !wipe) words.emplace_back("-K");
+  if (!xfs)
+    words.insert(words.end(),
+                 {"-F", "-b", "4096", "-m", "0", "-E", wipe ? "discard" : "nodiscard"});
+  words.push_back(node);
+  return words;
+}
+
 Status grow_through(const std::string& folder_of_it, const Content& content, uint64_t size_bytes) {
   uint64_t blocks = size_bytes / content.block_bytes;
   if (blocks < content.blocks + growth_bytes_min / content.block_bytes) return {};
@@ -102,8 +119,6 @@ Status grow_through(const std::string& folder_of_it, const Content& content, uin
                          : ::ioctl(folder.number(), ext4_resize, &blocks);
   return result == 0 ? Status() : system_error("resize " + folder_of_it, errno);
 }
-
-}  // namespace
 
 Status arrange_folders(const std::string& root) {
   const std::string top = root + '/' + top_folder, files = top + '/' + files_folder;

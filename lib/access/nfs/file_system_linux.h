@@ -2,11 +2,17 @@
 // os::BlockingJobs.
 #pragma once
 #include <string>
+#include <vector>
 
 #include "access/nfs/content.h"
 #include "platform/base/result.h"
 
 namespace sp::share {
+
+// The words of mkfs.xfs or mkfs.ext4. With `wipe`, it first discards all of `node`.
+Result<std::vector<std::string>> mkfs_command(bool xfs, bool wipe, const std::string& node);
+// Grows the mounted file system that has this folder, unless it has about that size.
+Status grow_through(const std::string& folder_of_it, const Content& content, uint64_t size_bytes);
 
 // Replays its journal. Names are on the volume before a call that changes them returns: NFS
 // promises that, and the file server's records of its clients are names. Then arrange_folders().

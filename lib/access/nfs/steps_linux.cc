@@ -18,20 +18,6 @@ namespace {
 constexpr auto confirm_patience = std::chrono::seconds(2);
 constexpr uint32_t level_of_server_marks = 9;
 
-// As the kernel sees it, the physical sector of a device may have 512 bytes.
-Result<std::vector<std::string>> mkfs_command(bool xfs, bool wipe, const std::string& node) {
-  SP_TRY(const std::string program,
-         xfs ? find_program("mkfs.xfs", "xfsprogs") : find_program("mkfs.ext4", "e2fsprogs"));
-  std::vector<std::string> words{program, "-q"};
-  if (xfs) words.insert(words.end(), {"-f", "-s", "size=4096"});
-  if (xfs && !wipe) words.emplace_back("-K");
-  if (!xfs)
-    words.insert(words.end(),
-                 {"-F", "-b", "4096", "-m", "0", "-E", wipe ? "discard" : "nodiscard"});
-  words.push_back(node);
-  return words;
-}
-
 class LinuxSteps final : public Steps {
  public:
   LinuxSteps(const Machine& machine, const Ownership& ownership)
