@@ -8,19 +8,20 @@ TIME ?= 600
 Q := $(if $(V),,@)
 # $(COMPILE) FOLDER [TARGET...]
 COMPILE := JOBS=$(JOBS) V=$(V) tests/style/compile.sh
-DEPS := $(addprefix deps-,build demo deb deb-portable rpm watch format tidy test test-all html)
+DEPS := $(addprefix deps-,build demo csi deb deb-portable rpm watch format tidy test test-all html)
 # Packages, installations and benchmarks have a build of their own, in which everything is fully optimised.
 RELEASE := $(BUILD)-release$(if $(PGO),-pgo)
 RUN_TESTS := JOBS=$(JOBS) tests/run.sh
 
 .DEFAULT_GOAL := programs
-.PHONY: build configure programs deb deb-portable rpm portable-host install-compat demo test test-all test-rest check release html tidy format sanitize sanitize-build fuzz bench profile seeds system-seeds soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
+.PHONY: build configure programs csi release-csi install-csi deb deb-portable rpm portable-host install-compat demo test test-all test-rest check release html tidy format sanitize sanitize-build fuzz bench profile seeds system-seeds soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
 # Only one target at a time can install packages. The compiler and the tests have their own JOBS.
 .NOTPARALLEL:
 
 help:
 	@echo "make            build the programs into $(BUILD)/bin (make build: the test programs too)"
 	@echo "make demo       a local cluster on loopback: a volume, a file system, failures survived (KEEP=1 leaves it running)"
+	@echo "make csi        build sp-csi, the driver for Kubernetes, which needs gRPC (make install-csi: install it)"
 	@echo "make test       the quick tests: units, commands, some simulator seeds, and two real clusters"
 	@echo "make test-all   all tests (root; make test-rest: only those that make test leaves out)"
 	@echo "make check      style and nearest tests of what you have just changed (SINCE=COMMIT)"
@@ -40,7 +41,7 @@ help:
 	@echo "make release    the programs, fully optimised, into $(RELEASE)/: what install, deb and bench use (PGO=1: with a training run)"
 	@echo "make install    DESTDIR=, PREFIX=$(PREFIX): programs, units, man pages, completions"
 	@echo "make install-compat  the same for the commands that drivers of clouds call: storpool(8)"
-	@echo "make deb        the Debian packages sp and sp-compat, into $(BUILD)/; then see man/sp-install.7"
+	@echo "make deb        the Debian packages sp, sp-compat and sp-csi, into $(BUILD)/; then see man/sp-install.7"
 	@echo "make deb-portable  the same with their libraries, for any recent Debian, Ubuntu or Proxmox, into $(BUILD)/portable/"
 	@echo "make rpm        the same as RPM packages, for RHEL 9 and later, into $(BUILD)/; see docs/platforms.md"
 	@echo "make deps       install all Debian packages that any target needs (root); each target also installs its own"
@@ -71,6 +72,12 @@ release: deps-build
 	$(if $(PGO),$(Q)packaging/pgo.sh $(RELEASE))
 	@echo "building the fully optimised programs into $(RELEASE)/ ..."
 	$(Q)$(COMPILE) $(RELEASE) programs
+
+csi: deps-csi configure
+	$(Q)$(COMPILE) $(BUILD) sp-csi
+
+release-csi: deps-csi release
+	$(Q)$(COMPILE) $(RELEASE) sp-csi
 
 demo: deps-demo configure
 	@echo "building what the demo runs into $(BUILD)/ ..."
@@ -159,19 +166,22 @@ install: release
 install-compat: release
 	$(Q)DESTDIR=$(DESTDIR) PREFIX=$(PREFIX) BUILD=$(RELEASE) packaging/install-compat.sh
 
-deb: deps-deb release
+install-csi: release-csi
+	$(Q)DESTDIR=$(DESTDIR) PREFIX=$(PREFIX) BUILD=$(RELEASE) packaging/install-csi.sh
+
+deb: deps-deb release-csi
 	$(Q)BUILD=$(RELEASE) OUT=$(or $(OUT),$(BUILD)) packaging/deb.sh
 
 portable-host:
 	$(Q)packaging/portable/check-host.sh
 
-deb-portable: portable-host deps-deb-portable release
+deb-portable: portable-host deps-deb-portable release-csi
 	$(Q)BUILD=$(RELEASE) OUT=$(or $(OUT),$(BUILD)/portable) PORTABLE=1 packaging/deb.sh
 
-rpm: portable-host deps-rpm release
+rpm: portable-host deps-rpm release-csi
 	$(Q)BUILD=$(RELEASE) OUT=$(or $(OUT),$(BUILD)) packaging/rpm.sh
 
-completions: programs
+completions: programs csi
 	$(Q)completions/table.sh $(BUILD)/bin >$(BUILD)/commands.tsv
 	$(Q)cp $(BUILD)/commands.tsv completions/commands.tsv
 	$(Q)completions/generate.sh

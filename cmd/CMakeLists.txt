@@ -32,6 +32,8 @@ foreach(source ${sources})
   sp_precompiled(${name})
 endforeach()
 
+target_link_libraries(sp-csi PRIVATE sp_csi_objects)
+
 # Servers and clients allocate some small things for each request. With tcmalloc a server takes a twentieth less CPU for a write, a tenth less for a read.
 if(NOT SP_SANITIZE)
   find_library(TCMALLOC NAMES libtcmalloc_minimal.so.4 REQUIRED)
@@ -53,5 +55,6 @@ file(CREATE_LINK ${CMAKE_SOURCE_DIR}/lib/mgmt/web ${CMAKE_BINARY_DIR}/share/sp/w
 # Groups for the Makefile: what `make demo` runs, and all commands without the tests.
 add_custom_target(demo_programs DEPENDS sp-attach sp-beacon sp-block sp-cert sp-check sp-disk sp-disk-init sp-encrypt sp-iscsi sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-security sp-serve sp-snap sp-stat sp-status sp-template sp-top sp-usage sp-volume)
 get_property(programs DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
+list(REMOVE_ITEM programs sp-csi) # it needs gRPC: make csi
 add_custom_target(programs)
 add_dependencies(programs ${programs})

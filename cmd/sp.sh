@@ -71,6 +71,7 @@ Services, which systemd starts:
   nvmf        Serve exported volumes over NVMe/TCP.
   iscsi       Serve exported volumes over iSCSI.
   nfs         Serve shares over NFS.
+  csi         Provide volumes to Kubernetes (package sp-csi).
   grant       Give the other services their files and drives.
   stat        Collect the metrics of this node.
 

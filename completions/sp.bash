@@ -28,6 +28,8 @@ _sp_options() { # command, verb: its options, one a line
     "sp-check sites") printf '%s\n' --help ;;
     "sp-check monitor") printf '%s\n' '--alertmanager=ADDRESS' --help '--vmalert=ADDRESS' ;;
     "sp-compare ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--spin=DURATION' '--timeout=DURATION' --verbose --version ;;
+    "sp-csi ") printf '%s\n' '--config=PATH' --controller --help '--node=N' --show-config '--socket=PATH' --verbose --version ;;
+    "sp-csi manifests") printf '%s\n' --help --no-snapshots '--node-label=KEY' '--policy=NAME' '--registry=PREFIX' '--template=NAME' ;;
     "sp-disk ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-disk drain") printf '%s\n' --cancel --force --help --pause --wait ;;
     "sp-disk healing") printf '%s\n' '--after=DURATION' '--heal=on|off' --help '--move-rate=SIZE' '--split=on|off' ;;
@@ -298,6 +300,7 @@ _sp_verbs() { # command: its verbs
     sp-balance) echo plan apply cancel status ;;
     sp-cert) echo list trust authorities scraper ;;
     sp-check) echo cluster node disk care sites monitor ;;
+    sp-csi) echo manifests ;;
     sp-disk) echo drain healing list show describe eject retest allow-reads retrim pack forget ;;
     sp-dr) echo list show set remove check rpo test failover rejoin switch gate ;;
     sp-drive) echo list show advise serve release reset ;;
@@ -442,4 +445,4 @@ _sp_front() { # sp, the part of the word that readline replaces, the word before
 }
 
 complete -F _sp_front sp
-complete -F _sp_complete sp-api-proxy sp-attach sp-audit sp-balance sp-beacon sp-bench sp-block sp-cert sp-check sp-compare sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-encrypt sp-grant sp-host sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-security sp-serve sp-setup-plan sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-system sp-target sp-template sp-tenant sp-token sp-top sp-usage sp-vcctl sp-volume
+complete -F _sp_complete sp-api-proxy sp-attach sp-audit sp-balance sp-beacon sp-bench sp-block sp-cert sp-check sp-compare sp-csi sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-encrypt sp-grant sp-host sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-security sp-serve sp-setup-plan sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-system sp-target sp-template sp-tenant sp-token sp-top sp-usage sp-vcctl sp-volume

@@ -35,7 +35,7 @@ function(sp_module folder)
   list(TRANSFORM M_USES PREPEND sp_)
   target_link_libraries(sp_${name} PUBLIC ${M_USES} ${M_LIBRARIES})
   set(modules ${modules} ${name} PARENT_SCOPE)
-  if(NOT name STREQUAL "sim")
+  if(NOT name MATCHES "^(sim|csi)$")
     target_link_libraries(sp_library PRIVATE sp_${name}_objects ${M_LIBRARIES})
   endif()
 endfunction()
@@ -133,6 +133,18 @@ sp_module(tools/check USES dr usage)
 sp_module(tools/stats USES check health LIBRARIES cpp-httplib Threads::Threads)
 sp_module(tools/compat USES cli)
 sp_module(tools/https USES cli LIBRARIES cpp-httplib Threads::Threads)
+sp_module(tools/csi USES cli nfs APART server_linux.cc)
+
+# Only sp-csi needs protobuf and gRPC, so its module is no part of libsp. cmake does not look for them: they may be installed after it has run.
+set(csi_generated ${CMAKE_BINARY_DIR}/generated)
+file(MAKE_DIRECTORY ${csi_generated})
+add_custom_command(OUTPUT ${csi_generated}/csi.pb.cc ${csi_generated}/csi.pb.h DEPENDS tools/csi/csi.proto
+  COMMAND protoc -I${CMAKE_CURRENT_SOURCE_DIR}/tools/csi --cpp_out=${csi_generated} csi.proto VERBATIM)
+add_library(sp_csi_messages STATIC ${csi_generated}/csi.pb.cc)
+target_compile_options(sp_csi_messages PRIVATE -O0 -w)
+target_include_directories(sp_csi_messages SYSTEM PUBLIC ${csi_generated})
+target_link_libraries(sp_csi_messages PUBLIC protobuf grpc++ grpc gpr absl_synchronization Threads::Threads)
+target_link_libraries(sp_csi_objects PUBLIC sp_csi_messages)
 
 sp_module(sim USES http rebuild server nvme nvmf iscsi APART workload/journal_load.cc scale/scale_cluster.cc scale/scale_run.cc)
 
@@ -152,6 +164,7 @@ endfunction()
 sp_optimise_less(-O1 api audit planning requests system jobs moves status calls service http volumecare extract)
 # These wait for the control API, or for the modules below them, most of the time.
 sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan setup drive grant exports offline encryption vcctl replicate dr check stats usage compat https)
+sp_optimise_less(-Og csi)
 
 # packaging/pgo.sh sets this. Code that the training does not reach is optimised as usual.
 set(SP_PGO "" CACHE STRING "profile-guided optimisation of the data path with g++: generate or use")

@@ -54,7 +54,7 @@ endfunction()
 function(sp_export_compile_commands)
   file(GLOB_RECURSE sources ${CMAKE_SOURCE_DIR}/lib/*.cc ${CMAKE_SOURCE_DIR}/cmd/*.cc ${CMAKE_SOURCE_DIR}/tests/*.cc)
   add_library(each_source OBJECT EXCLUDE_FROM_ALL ${sources})
-  target_include_directories(each_source PRIVATE ${CMAKE_SOURCE_DIR}/lib ${CMAKE_SOURCE_DIR}/tests)
+  target_include_directories(each_source PRIVATE ${CMAKE_SOURCE_DIR}/lib ${CMAKE_SOURCE_DIR}/tests ${CMAKE_BINARY_DIR}/generated)
   set_target_properties(each_source PROPERTIES EXPORT_COMPILE_COMMANDS ON CXX_COMPILER_LAUNCHER ""
     COMPILE_OPTIONS "-Wall;-Wextra;-Wno-missing-field-initializers;${HTTPLIB_CFLAGS}")
 endfunction()

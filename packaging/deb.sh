@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# make deb: the Debian packages sp and sp-compat, of the programs in $BUILD, into $OUT (that folder too, by default). They hold what
-# `make install` and `make install-compat` install. VERSION= names them; COMPRESS=none is for tests.
+# make deb: the Debian packages sp, sp-compat and sp-csi, of the programs in $BUILD, into $OUT (that folder too, by default). They hold what
+# `make install`, `make install-compat` and `make install-csi` install. VERSION= names them; COMPRESS=none is for tests.
 # With PORTABLE=1 (make deb-portable), they bundle their libraries, and do not depend on one release of Debian.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -23,7 +23,7 @@ follow_policy() { # package, its root
   gzip -9n "$docs/changelog"
   if [ -d "$2/usr/share/licenses" ]; then
     sed -i "/^Upstream-Name:/a Comment: The licences of the bundled libraries are in /usr/share/licenses/$1." "$docs/copyright"
-    install -D -m 644 packaging/portable/lintian-overrides "$2/usr/share/lintian/overrides/$1"
+    [ "$1" != sp ] || install -D -m 644 packaging/portable/lintian-overrides "$2/usr/share/lintian/overrides/$1"
   fi
   chmod -R u+w,go-w,a+rX "$2"
 }
@@ -69,3 +69,4 @@ if [ -n "${PORTABLE:-}" ]; then
 fi
 pack sp
 pack sp-compat
+pack sp-csi

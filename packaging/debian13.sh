@@ -66,6 +66,7 @@ enter_system() {
 build_and_test() {
   local build=$folder/build
   if [ "${TESTS:-}" = none ]; then packaging/deps.sh --for build; else packaging/deps.sh --for test-all; fi
+  packaging/deps.sh --for libraries
   # CMake refuses a folder that another checkout has configured.
   if [ ! -f "$build/build.ninja" ] || ! grep -qxF "CMAKE_HOME_DIRECTORY:INTERNAL=$source" "$build/CMakeCache.txt"; then
     cmake --fresh -S . -B "$build" -G Ninja -DCMAKE_BUILD_TYPE=Release >/dev/null

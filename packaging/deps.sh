@@ -16,18 +16,20 @@ libraries=(
   libgoogle-perftools-dev robin-map-dev libtomlplusplus-dev libcpp-httplib-dev nlohmann-json3-dev
 )
 test_libraries=(doctest-dev libiscsi-dev)
+# For sp-csi, which `make` and `make demo` do not build.
+csi=(libgrpc++-dev libprotobuf-dev protobuf-compiler)
 build=(g++ "${tools[@]}" "${libraries[@]}")
 # What debian13.sh and cross-arm64.sh need on this machine.
 debian13=(mmdebstrap debian-archive-keyring mount util-linux)
-cross_arm64=(mmdebstrap debian-archive-keyring g++-aarch64-linux-gnu qemu-user "${tools[@]}")
+cross_arm64=(mmdebstrap debian-archive-keyring g++-aarch64-linux-gnu qemu-user protobuf-compiler "${tools[@]}")
 demo=(e2fsprogs mount util-linux mandoc libnbd-bin)
 # examples/local-cluster.sh watch
 watch=(victoria-metrics prometheus-alertmanager python3-aiosmtpd libjs-dygraphs jq curl)
-deb=(dpkg-dev)
+deb=(dpkg-dev "${csi[@]}")
 portable=("${deb[@]}" patchelf)
 rpm=("${portable[@]}" rpm confget libjs-dygraphs)
 format=(git clang-format)
-tidy=(git clang clang-tidy shellcheck mandoc eslint flake8 mypy "${test_libraries[@]}")
+tidy=(git clang clang-tidy shellcheck mandoc eslint flake8 mypy "${csi[@]}" "${test_libraries[@]}")
 test=(
   doctest-dev git bats bats-assert bats-support bats-file jq curl procps fdisk acl confget shellcheck zstd iproute2 systemd openssh-client
   "${demo[@]}" "${deb[@]}"
@@ -59,6 +61,7 @@ fi
 case $group in
   build) packages=("${build[@]}") ;;
   demo) packages=("${build[@]}" "${demo[@]}") ;;
+  csi) packages=("${build[@]}" "${csi[@]}") ;;
   deb) packages=("${build[@]}" "${deb[@]}") ;;
   deb-portable) packages=("${build[@]}" "${portable[@]}") ;;
   rpm) packages=("${build[@]}" "${rpm[@]}") ;;
@@ -68,12 +71,12 @@ case $group in
   test) packages=("${build[@]}" "${test[@]}") ;;
   test-all) packages=("${build[@]}" "${test_all[@]}") ;;
   html) packages=(mandoc) ;;
-  libraries) packages=("${libraries[@]}" "${test_libraries[@]}") ;;
+  libraries) packages=("${libraries[@]}" "${test_libraries[@]}" "${csi[@]}") ;;
   none) packages=() ;;
   debian13) packages=("${debian13[@]}") ;;
   cross-arm64) packages=("${cross_arm64[@]}") ;;
   all) packages=("${build[@]}" "${test_all[@]}" "${tidy[@]}" "${format[@]}") ;;
-  *) echo "deps.sh: there is no group '$group': choose build, demo, deb, deb-portable, rpm, watch, format, tidy, test, test-all, html, none, libraries, debian13, cross-arm64 or all" >&2; exit 2 ;;
+  *) echo "deps.sh: there is no group '$group': choose build, demo, csi, deb, deb-portable, rpm, watch, format, tidy, test, test-all, html, none, libraries, debian13, cross-arm64 or all" >&2; exit 2 ;;
 esac
 mapfile -t packages < <(printf '%s\n' "${packages[@]}" "$@" | sort -u)
 if [ -n "$only_list" ]; then
@@ -98,6 +101,7 @@ declare -A proof=(
   [libnvme-dev]=libnvme.h [libsqlite3-dev]=sqlite3.h [libssl-dev]=openssl/ssl.h [libcli11-dev]=CLI/CLI.hpp [robin-map-dev]=tsl/robin_map.h
   [libgoogle-perftools-dev]=gperftools/malloc_extension.h [libtomlplusplus-dev]=toml++/toml.h [libcpp-httplib-dev]=httplib.h
   [nlohmann-json3-dev]=nlohmann/json.hpp [doctest-dev]=doctest/doctest.h
+  [libgrpc++-dev]=grpcpp/server.h [libprotobuf-dev]=google/protobuf/message.h [protobuf-compiler]=protoc
   [g++]=${CXX:-c++} [ninja-build]=ninja [e2fsprogs]=mke2fs [util-linux]=setsid [libnbd-bin]=nbdcopy [procps]=pgrep [acl]=setfacl [dpkg-dev]=dpkg-shlibdeps
   [iproute2]=ip [systemd]=systemd-analyze [openssh-client]=ssh-keygen
 )

@@ -4,6 +4,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 root=${DESTDIR:-}${PREFIX:-/usr}
 build=${BUILD:-build}
+# The patterns below leave out what install-csi.sh installs.
+shopt -s extglob
 
 # Only on a new host, as in sp.postinst.
 if [[ ($root == /usr || $root == /usr/local) && ! -e $root/sbin/sp-block && ! -e /var/lib/sp/block && ! -e /dev/storpool ]]; then
@@ -13,8 +15,8 @@ install -d "$root/sbin" "$root/lib/systemd/system" "$root/share/bash-completion/
 # The library comes first, so that each program that is installed can start.
 release=$(sed -nE 's/^project\(sp VERSION ([0-9.]+) .*/\1/p' CMakeLists.txt)
 install -D -m 644 -t "$root/lib/sp" "$build/lib/sp/libsp-$release.so"
-install -m 755 "$build"/bin/sp-* "$root/sbin/"
-install -m 644 packaging/systemd/*.{service,socket,timer} "$root/lib/systemd/system/"
+install -m 755 "$build"/bin/sp-!(csi) "$root/sbin/"
+install -m 644 packaging/systemd/!(sp-csi*).{service,socket,timer} "$root/lib/systemd/system/"
 install -D -m 644 -t "$root/lib/udev/rules.d" packaging/systemd/*.rules
 install -D -m 644 -t "$root/share/sp/selinux" packaging/selinux/sp_vhost.te
 install -D -m 644 packaging/systemd/sshd-sp-repl.conf "$root/share/sp/sshd-sp-repl.conf"
@@ -33,8 +35,8 @@ fi
 install -D -m 644 packaging/systemd/devices.conf "$root/lib/systemd/system/dev-storpool-.device.d/40-storpool.conf"
 install -D -m 644 packaging/systemd/fuse-mounts.conf "$root/lib/systemd/system/var-lib-sp-block-fuse-.mount.d/50-storpool.conf"
 install -D -m 644 packaging/systemd/fuse-mounts.conf "$root/lib/systemd/system/var-lib-sp-nfs-.mount.d/50-storpool.conf"
-for section in 1 5 7 8; do install -D -m 644 -t "$root/share/man/man$section" man/sp*."$section"; done
-for program in "$build"/bin/sp-*; do
+for section in 1 5 7 8; do install -D -m 644 -t "$root/share/man/man$section" man/sp!(-csi)."$section"; done
+for program in "$build"/bin/sp-!(csi); do
   ln -sf sp "$root/share/bash-completion/completions/${program##*/}"
 done
 install -m 755 cmd/sp.sh "$root/sbin/sp"
@@ -48,7 +50,7 @@ install -m 644 completions/sp-confine.bash "$root/share/bash-completion/completi
 install -m 755 cmd/sp-watch.sh "$root/sbin/sp-watch"
 install -m 644 completions/sp-watch.bash "$root/share/bash-completion/completions/sp-watch"
 if [ "${PREFIX:-/usr}" != /usr ]; then
-  for unit in packaging/systemd/*.service; do
+  for unit in packaging/systemd/!(sp-csi*).service; do
     sed -i "s#/usr/sbin/sp-#$PREFIX/sbin/sp-#g" "$root/lib/systemd/system/${unit##*/}"
   done
   sed -i "s#/usr/sbin/sp-#$PREFIX/sbin/sp-#g" "$root/share/sp/sshd-sp-repl.conf" "$root/share/sp/setup/create.sh"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# make rpm: the portable RPM packages sp and sp-compat, of the programs in $BUILD, into $OUT (that folder too, by default). They have the
+# make rpm: the portable RPM packages sp, sp-compat and sp-csi, of the programs in $BUILD, into $OUT (that folder too, by default). They have the
 # files and the scripts of the Debian packages. VERSION= names them; COMPRESS=none is for tests.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -40,7 +40,7 @@ find "$stage/sp/usr" -type f -name '*.sh' -exec sed -i '1s|^#!/usr/bin/env |#!/u
 # rpm looks for the needs of a library only if the file is executable.
 chmod 755 "$stage"/sp*/usr/lib/*/lib*.so*
 private=$(find "$stage"/sp*/usr/lib -name 'lib*.so*' -printf '%f\n' | sed 's/[.+]/[&]/g' | paste -sd '|')
-for package in sp sp-compat; do
+for package in sp sp-compat sp-csi; do
   list_files "$package" >"$stage/$package.files"
   sed -n 's/^ \.\?//p' "packaging/$package.control" >"$stage/$package.description"
 done
@@ -50,7 +50,7 @@ rpmbuild -bb --quiet --define "_topdir $stage/rpm" --define "_dbpath $stage/rpm/
   --define '_buildhost packages.invalid' --define "_binary_payload $payload" --define "sp_version $version" \
   --define "sp_maintainer ${maintainer//%/%%}" --define "sp_private_libraries $private" \
   --define "sp_date $(LC_ALL=C date -u -d "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')" packaging/sp.spec >&2
-rm -f "$out"/sp{,-compat}-[0-9]*.rpm
+rm -f "$out"/sp{,-compat,-csi}-[0-9]*.rpm
 for file in "$stage"/rpm/RPMS/*/*.rpm; do
   mv "$file" "$out/"
   echo "$out/${file##*/}"

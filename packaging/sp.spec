@@ -7,7 +7,7 @@
 %global use_source_date_epoch_as_buildtime 1
 %global clamp_mtime_to_source_date_epoch 1
 # The bundled libraries are private. No other package may take them for those of the system.
-%global __provides_exclude_from ^/usr/lib/(sp|storpool)/
+%global __provides_exclude_from ^/usr/lib/(sp|sp-csi|storpool)/
 %global __requires_exclude ^(%{sp_private_libraries})
 
 Name: sp
@@ -40,9 +40,21 @@ Requires(postun): systemd, coreutils, grep
 %description compat
 %include %{_sourcedir}/sp-compat.description
 
+%package csi
+Summary: Kubernetes storage driver for an sp cluster
+License: Apache-2.0 AND BSD-3-Clause AND MIT
+Group: System Environment/Daemons
+Requires: sp = %{version}-%{release}, e2fsprogs, xfsprogs, util-linux
+Requires(post): systemd
+Requires(preun): systemd
+Requires(postun): systemd, coreutils
+
+%description csi
+%include %{_sourcedir}/sp-csi.description
+
 %install
 mkdir -p "%{buildroot}"
-cp -al "%{_sourcedir}"/sp/. "%{_sourcedir}"/sp-compat/. "%{buildroot}"
+cp -al "%{_sourcedir}"/sp/. "%{_sourcedir}"/sp-compat/. "%{_sourcedir}"/sp-csi/. "%{buildroot}"
 
 %post
 # The scripts take the arguments of dpkg. rpm gives the number of versions that will be installed.
@@ -74,9 +86,28 @@ postrm() (
 postrm purge
 postrm remove
 
+%post csi
+set -- configure
+%include %{_sourcedir}/sp-csi.postinst
+
+%preun csi
+[ "$1" -eq 0 ] || exit 0
+set -- remove
+%include %{_sourcedir}/sp-csi.prerm
+
+%postun csi
+[ "$1" -eq 0 ] || exit 0
+postrm() (
+%include %{_sourcedir}/sp-csi.postrm
+)
+postrm purge
+postrm remove
+
 %files -f %{_sourcedir}/sp.files
 
 %files compat -f %{_sourcedir}/sp-compat.files
+
+%files csi -f %{_sourcedir}/sp-csi.files
 
 %changelog
 * %{sp_date} %{sp_maintainer} - %{version}-%{release}

@@ -21,10 +21,11 @@ elf_files() { # folder...
   done < <(find "$@" -type f | sort)
 }
 
-# Fills $stage/sp and $stage/sp-compat.
+# Fills $stage/sp, $stage/sp-compat and $stage/sp-csi.
 stage_packages() {
   DESTDIR=$stage/sp packaging/install.sh >/dev/null
   DESTDIR=$stage/sp-compat packaging/install-compat.sh >/dev/null
+  DESTDIR=$stage/sp-csi packaging/install-csi.sh >/dev/null
   elf_files "$stage"/*/usr/{sbin,lib} | xargs -d '\n' strip --remove-section=.comment --remove-section=.note
   find "$stage"/*/usr/share/man -type f -exec gzip -9n {} +
   chmod -R u+w,go-w,a+rX "$stage"/*

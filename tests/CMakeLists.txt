@@ -8,7 +8,7 @@ target_compile_definitions(sp_test_main PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS
 file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/source_tree.txt "${CMAKE_SOURCE_DIR}\n")
 
 # What `make test` runs has the label "quick". It needs no privileges, and only the packages of `packaging/deps.sh --for test`.
-add_custom_target(quick_tests DEPENDS programs)
+add_custom_target(quick_tests DEPENDS programs sp-csi)
 
 # What `make sanitize` runs, and so all that it has to build.
 # With SHORT=1 it leaves out the models and the scenarios of the simulator, which take several times as long as the rest,

@@ -29,6 +29,7 @@ tests_of() { # file
   case $1 in
     lib/mgmt/web/*) echo cli_generated system_web ;;
     lib/backup/sites/*) echo sim_sites ;;
+    lib/tools/csi/*) echo cli_csi system_csi ;;
     lib/*/*) tests_of_module "${1#lib/}" ;;
     cmd/*) echo cli_consistency cli_usage system_basics ;;
     man/* | completions/*) echo cli_consistency cli_generated ;;
@@ -59,8 +60,8 @@ known_tests_of() { # files
 target_of() { # test
   case $1 in
     seeds) echo sp-sim ;;
-    cli_* | system_basics) echo programs ;;
-    system_*) echo programs system_tools ;;
+    cli_* | system_basics) echo programs sp-csi ;;
+    system_*) echo programs sp-csi system_tools ;;
     fuzz_*) echo "${1#fuzz_}" ;;
     *) echo "${1%_epoll}" ;;
   esac

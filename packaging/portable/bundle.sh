@@ -6,8 +6,8 @@ packaging/portable/check-host.sh
 # Their code is compiled into the programs.
 header_packages=(libcli11-dev libtomlplusplus-dev nlohmann-json3-dev robin-map-dev)
 
-add_licence() { # our package, Debian's package, what we bundle of it
-  local folder=$stage/$1/usr/share/licenses/$1 notice=/usr/share/doc/$2/copyright source source_version text
+add_licence() { # our package, Debian's package, what we bundle of it...
+  local folder=$stage/$1/usr/share/licenses/$1 notice=/usr/share/doc/$2/copyright source source_version text part
   source=$(dpkg-query -W -f '${source:Package}\n' "$2" | sort -u)
   source_version=$(dpkg-query -W -f '${source:Version}\n' "$2" | sort -u)
   install -D -m 644 "$notice" "$folder/$source.copyright"
@@ -16,7 +16,7 @@ add_licence() { # our package, Debian's package, what we bundle of it
     if grep -qF "$text" "$notice"; then install -m 644 "$text" "$folder/"; fi
   done
   install -m 644 LICENSE packaging/portable/NOTICE "$folder/"
-  printf '%s\t%s=%s\n' "$3" "$source" "$source_version" >>"$folder/bundled.tsv"
+  for part in "${@:3}"; do printf '%s\t%s=%s\n' "$part" "$source" "$source_version"; done >>"$folder/bundled.tsv"
 }
 
 debian_package_of() { # file
@@ -41,29 +41,44 @@ link_libstdcxx() { # Debian's shared library, the new one
 }
 
 add_libraries() { # our package, its folder for libraries, program...
-  local loaded name path owner
+  local loaded name path owner owned=''
+  local -A files_of=()
   loaded=$(env -u LD_LIBRARY_PATH -u LD_PRELOAD ldd "${@:3}" | awk '$2 == "=>" && $3 ~ /^\// { print $1, $3 }' | sort -u)
   while read -r name path; do
+    [[ $1 != sp-csi || ! -e $stage/sp/usr/lib/sp/$name ]] || continue
     case $name in
       libsp-* | libc.so.* | libm.so.* | libgcc_s.so.* | libssl.so.* | libcrypto.so.*) continue ;;
       libstdc++.so.*) link_libstdcxx "$path" "$stage/$1$2/$name" ;;
       *) install -m 644 "$path" "$stage/$1$2/$name" ;;
     esac
-    owner=$(debian_package_of "$path")
-    add_licence "$1" "$owner" "$2/$name"
+    # A search in all packages is slow, and Abseil has dozens of libraries.
+    if [[ $owned != *$'\n'"$(realpath "$path")"$'\n'* ]]; then
+      owner=$(debian_package_of "$path")
+      owned=$(dpkg-query -L "$owner:$(dpkg --print-architecture)")
+    fi
+    files_of[$owner]+=" $2/$name"
   done <<<"$loaded"
+  # shellcheck disable=SC2086 # plain paths
+  for owner in $(printf '%s\n' "${!files_of[@]}" | sort); do add_licence "$1" "$owner" ${files_of[$owner]}; done
 }
 
-check_symbols() { elf_files "$stage"/sp{,-compat}/usr/{sbin,lib} | xargs -d '\n' packaging/portable/check-symbols.sh; }
+check_symbols() { elf_files "$stage"/sp{,-compat,-csi}/usr/{sbin,lib} | xargs -d '\n' packaging/portable/check-symbols.sh; }
 
 bundle_libraries() {
-  local programs program package
+  local programs program package library
   mapfile -t programs < <(elf_files "$stage"/sp{,-compat}/usr/sbin)
   add_libraries sp /usr/lib/sp "${programs[@]}"
   for package in "${header_packages[@]}"; do add_licence sp "$package" "headers of $package"; done
   install -m 644 packaging/portable/{arc4random.c,bundle.sh} "$stage/sp/usr/share/licenses/sp/"
   # Unlike RUNPATH, the RPATH of a program also applies to the libraries of its libraries. So these stay unchanged.
   for program in "${programs[@]}"; do patchelf --force-rpath --set-rpath '$ORIGIN/../lib/sp' "$program"; done
+  mkdir "$stage/sp-csi/usr/lib/sp-csi"
+  add_libraries sp-csi /usr/lib/sp-csi "$stage/sp-csi/usr/sbin/sp-csi"
+  # Some parts of Abseil call nothing in libc. The rules for packages require each library to name it.
+  for library in "$stage"/sp-csi/usr/lib/sp-csi/libabsl*; do
+    grep -qF libc.so.6 "$library" || patchelf --add-needed libc.so.6 "$library"
+  done
+  patchelf --force-rpath --set-rpath '$ORIGIN/../lib/sp:$ORIGIN/../lib/sp-csi' "$stage/sp-csi/usr/sbin/sp-csi"
   check_symbols
 }
 

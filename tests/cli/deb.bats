@@ -3,19 +3,20 @@ load helper
 
 setup_file() {
   BUILD=$SP_BIN/.. OUT=$BATS_FILE_TMPDIR COMPRESS=none "$SP_SOURCE/packaging/deb.sh" >/dev/null
-  for package in sp sp-compat; do dpkg-deb -R "$BATS_FILE_TMPDIR/$package"_*.deb "$BATS_FILE_TMPDIR/$package"; done
+  for package in sp sp-compat sp-csi; do dpkg-deb -R "$BATS_FILE_TMPDIR/$package"_*.deb "$BATS_FILE_TMPDIR/$package"; done
 }
 setup() { cd "$BATS_FILE_TMPDIR" || return; }
+package_of() { if [[ ${1##*/} == sp-csi* ]]; then echo sp-csi; else echo sp; fi; }
 
 @test "each program runs from its package, and has its page and its completion there" {
-  for command in $(commands) sp sp-setup sp-watch; do [ -x "sp/usr/sbin/$command" ] || fail "$command is not in sp"; done
-  for program in sp/usr/sbin/* sp-compat/usr/sbin/*; do
-    # Once they are installed, the programs of sp-compat are beside the library too.
+  for command in $(commands) sp sp-setup sp-watch; do [ -x "$(package_of "$command")/usr/sbin/$command" ] || fail "$command is not in its package"; done
+  for program in sp/usr/sbin/* sp-{compat,csi}/usr/sbin/*; do
+    # Once they are installed, the programs of the other packages are beside the library too.
     if [[ $program == sp/* ]]; then "$program" --version; else LD_LIBRARY_PATH=sp/usr/lib/sp "$program" --version; fi
     compgen -G "${program%%/*}/usr/share/man/man[18]/${program##*/}.[18].gz" || fail "$program has no page"
     [ -f "${program%%/*}/usr/share/bash-completion/completions/${program##*/}" ] || fail "$program has no completion"
   done
-  for unit in "$SP_SOURCE"/packaging/systemd/*.{service,socket}; do cmp "$unit" "sp/lib/systemd/system/${unit##*/}"; done
+  for unit in "$SP_SOURCE"/packaging/systemd/*.{service,socket}; do cmp "$unit" "$(package_of "$unit")/lib/systemd/system/${unit##*/}"; done
 }
 
 @test "nobody has the programs for clouds who has not asked for them" {
@@ -23,6 +24,18 @@ setup() { cd "$BATS_FILE_TMPDIR" || return; }
   assert_output ""
   for path in usr/bin/storpool_confget usr/sbin/storpool{,_req,_confget,_vcctl}; do [ -x "sp-compat/$path" ] || fail "no $path"; done
   assert_equal "$(readlink sp-compat/usr/lib/storpool/confget)" ../../bin/confget
+}
+
+@test "only sp-csi needs gRPC, and sp has none of its files" {
+  run find sp -name 'sp-csi*'
+  assert_output ""
+  run dpkg-deb -f sp_*.deb Depends
+  refute_output --regexp 'grpc|protobuf'
+  run dpkg-deb -f sp-csi_*.deb Depends
+  assert_output --partial libgrpc++
+  assert_output --partial "sp (= $(dpkg-deb -f sp_*.deb Version))"
+  run "$SP_SOURCE/packaging/deps.sh" --list --for demo
+  refute_output --regexp 'grpc|protobuf'
 }
 
 @test "the packages depend on the libraries that their programs load, and on each other's version" {
@@ -35,7 +48,7 @@ setup() { cd "$BATS_FILE_TMPDIR" || return; }
 }
 
 @test "the packages own nothing that holds data, and their scripts are sound" {
-  run find sp sp-compat -path '*/var/lib/sp/*' -o -path '*/etc/sp/*'
+  run find sp sp-compat sp-csi -path '*/var/lib/sp/*' -o -path '*/etc/sp/*'
   assert_output ""
   shellcheck -S warning sp*/DEBIAN/p*
 }

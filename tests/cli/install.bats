@@ -1,8 +1,9 @@
 # What `make install` puts where: everything runs from there, units are valid, pages and completions are complete.
 load helper
 
+install_all() { for script in install install-csi; do BUILD=$SP_BIN/.. "$SP_SOURCE/packaging/$script.sh" >/dev/null; done; }
 setup() {
-  DESTDIR=$BATS_TEST_TMPDIR/root PREFIX=/usr BUILD=$SP_BIN/.. "$SP_SOURCE/packaging/install.sh" >/dev/null
+  DESTDIR=$BATS_TEST_TMPDIR/root PREFIX=/usr install_all
   root=$BATS_TEST_TMPDIR/root/usr
 }
 
@@ -55,7 +56,7 @@ setup() {
 }
 
 @test "with another prefix, the units start the programs under it" {
-  DESTDIR=$BATS_TEST_TMPDIR/local PREFIX=/usr/local BUILD=$SP_BIN/.. "$SP_SOURCE/packaging/install.sh" >/dev/null
+  DESTDIR=$BATS_TEST_TMPDIR/local PREFIX=/usr/local install_all
   for unit in "$BATS_TEST_TMPDIR"/local/usr/local/lib/systemd/system/*.service; do
     program=$(sed -nE 's/^ExecStart=([^ ]+).*/\1/p' "$unit")
     [ -x "$BATS_TEST_TMPDIR/local$program" ] || fail "$(basename "$unit") starts $program, which is not installed"
@@ -123,7 +124,7 @@ order() { awk -v unit="$1:" -v list="$2:" '$2 == "Unit" { inside = ($3 == unit) 
 
 @test "a second installation over the first changes nothing" {
   (cd "$root" && find . -type f -exec md5sum {} + | sort) >"$BATS_TEST_TMPDIR/first"
-  DESTDIR=$BATS_TEST_TMPDIR/root PREFIX=/usr BUILD=$SP_BIN/.. "$SP_SOURCE/packaging/install.sh" >/dev/null
+  DESTDIR=$BATS_TEST_TMPDIR/root PREFIX=/usr install_all
   (cd "$root" && find . -type f -exec md5sum {} + | sort) >"$BATS_TEST_TMPDIR/second"
   cmp "$BATS_TEST_TMPDIR/first" "$BATS_TEST_TMPDIR/second"
 }

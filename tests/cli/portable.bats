@@ -18,7 +18,7 @@ setup() {
 query() { rpm --dbpath "$BATS_TEST_TMPDIR" -qp "$@"; }
 
 @test "the programs load only glibc and OpenSSL from the host, and find all symbols" {
-  for program in {rpm,deb}/usr/sbin/{sp-serve,sp-sim,storpool} rpm/usr/lib/storpool/confget; do
+  for program in {rpm,deb}/usr/sbin/{sp-csi,sp-serve,sp-sim,storpool} rpm/usr/lib/storpool/confget; do
     ldd -r "$program" >loaded 2>&1
     run grep -vE "=> $(pwd -P)/|vdso|ld-linux|lib(c|m|gcc_s|ssl|crypto)\.so" loaded
     assert_output ""

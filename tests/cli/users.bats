@@ -10,7 +10,7 @@ teardown() {
 @test "only the known units are root, and no sandbox gets weaker" {
   needs_systemd_analyze
   # Ten times the exposure that systemd-analyze(1) computes, with a margin for other versions of it.
-  local -A of_root=([sp-block]=60 [sp-check]=59 [sp-drive]=35 [sp-grant]=35 [sp-nfs]=69)
+  local -A of_root=([sp-block]=60 [sp-check]=59 [sp-csi]=45 [sp-drive]=35 [sp-grant]=35 [sp-nfs]=69)
   for unit in "$SP_SOURCE"/packaging/systemd/*.service; do
     name=$(basename "$unit" .service) user=$(sed -n 's/^User=//p' "$unit")
     [ -n "${of_root[$name]:-}" ] || grep -q "^u $user " "$SP_SOURCE/packaging/systemd/sp.sysusers" || fail "$name has no user of the package"

@@ -104,6 +104,7 @@ only_in 'liburing' '^lib/platform/io/.*uring' '^lib/access/attach/ublk'
 only_in 'sqlite3' '^lib/consensus/state/'
 only_in 'openssl' '^lib/api/http_(certificate|channel)\.cc' '^lib/platform/crypto/.*\.cc' '^lib/cluster/wire/.*\.cc'
 only_in 'httplib' '^lib/api/.*\.cc' '^lib/mgmt/http/.*\.cc' '^lib/api/http_front\.h' '^lib/tools/usage/http_client\.cc' '^lib/tools/stats/http_linux\.cc'
+only_in 'grpc|google/protobuf' '^lib/tools/csi/server_linux\.cc'
 only_in 'nlohmann' ^lib/api/
 only_in 'CLI/' '^lib/tools/cli/.*\.cc'
 only_in 'toml' '^lib/tools/cli/.*\.cc'
@@ -233,6 +234,10 @@ while read -r place; do
 done < <(sources 'tests/*.sh' 'tests/*.bats' 'tests/*.bash' '.ci/run' | xargs awk -f tests/style/idle_checks.awk)
 
 # --- headers compile on their own: those that no source of the same name includes before anything else --------
+generated=$(mktemp -d)
+trap 'rm -rf "$unmatched" "$generated"' EXIT
+protoc -Ilib/tools/csi --cpp_out="$generated" csi.proto || fault "lib/tools/csi/csi.proto: see above"
+export CPLUS_INCLUDE_PATH=$generated${CPLUS_INCLUDE_PATH:+:$CPLUS_INCLUDE_PATH}
 compile_alone() { # header: prints the compiler's first error
   local said
   said=$(LC_ALL=C tests/style/unless_passed.sh "$1" g++ -std=c++20 -w -fsyntax-only -DSP_VERSION='"x"' -Ilib "$1" 2>&1) && return

@@ -7,6 +7,8 @@ cd "$(dirname "$0")/../.." || exit 1
 work=$(mktemp -d)
 export work
 trap 'rm -rf "$work"' EXIT
+protoc -Ilib/tools/csi --cpp_out="$work" csi.proto || exit 1
+export CPLUS_INCLUDE_PATH=$work${CPLUS_INCLUDE_PATH:+:$CPLUS_INCLUDE_PATH}
 
 newer_files() {
   if [ -e .git ]; then

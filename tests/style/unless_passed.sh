@@ -15,7 +15,7 @@ everything_that_counts() {
     cat .clang-tidy &&
     (cd "$(dirname "$source")" && clang++ -std=c++20 -w -E -frewrite-includes -x c++ \
       -I"$OLDPWD" -I"$OLDPWD/lib" -I"$OLDPWD/tests" - <"${source##*/}" 2>/dev/null) |
-    sed "s|$PWD/||g"
+    sed "s|$PWD/||g; /^# [0-9]/s|/.*/csi\.pb\.h|csi.pb.h|"
 }
 
 if [ -z "$cache" ] || ! mkdir -p "$cache" 2>/dev/null || ! sum=$(everything_that_counts "$@" | sha256sum); then

@@ -94,13 +94,13 @@ part_bookworm() {
   if [ -n "${OLD:-}" ]; then old_packages "$dir/root1/root/old"; else ln -s new "$dir/root1/root/old"; fi
   download './old/*.deb'
   download './new/*.deb'
-  live_through "$apt_install ./old/*.deb" "$apt_install ./new/*.deb && apt-get autoremove -y" 'dpkg --purge sp-compat sp'
+  live_through "$apt_install ./old/*.deb" "$apt_install ./new/*.deb && apt-get autoremove -y" 'dpkg --purge sp-csi sp-compat sp'
 }
 part_trixie() {
   start_system trixie openssl,openssl-provider-fips
   download './new/*.deb'
   configure_fips
-  live_through "$apt_install ./new/*.deb" "$apt_install ./new/*.deb" 'dpkg --purge sp-compat sp'
+  live_through "$apt_install ./new/*.deb" "$apt_install ./new/*.deb" 'dpkg --purge sp-csi sp-compat sp'
 }
 # rpm does not know the packages of Debian, so it cannot check the dependencies.
 part_rpm() {
@@ -108,7 +108,7 @@ part_rpm() {
   VERSION=0.0.1 OUT=$dir/root1/root/old COMPRESS=none "$root/packaging/rpm.sh" >/dev/null
   download 'rpm acl'
   must "$apt_install rpm acl"
-  live_through 'rpm -i --nodeps old/*.rpm' 'rpm -U --nodeps new/*.rpm && rpm -V --nodeps sp sp-compat' 'rpm -e $(rpm -qa)'
+  live_through 'rpm -i --nodeps old/*.rpm' 'rpm -U --nodeps new/*.rpm && rpm -V --nodeps sp sp-compat sp-csi' 'rpm -e $(rpm -qa)'
 }
 
 if [ -z "${SP_TEST_PACKAGES:-}" ]; then

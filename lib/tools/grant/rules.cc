@@ -17,6 +17,7 @@ enum Need : uint32_t {
   disks = 1 << 4,
   ssh_key = 1 << 5,
   series_password = 1 << 6,
+  csi_token = 1 << 7,
 };
 
 struct UserNeeds {
@@ -27,6 +28,7 @@ struct UserNeeds {
 // Each of them may also read sp.toml and the public keys of the nodes.
 constexpr UserNeeds known_users[] = {
     {"sp-beacon", cluster_key},
+    {"sp-csi", csi_token},
     {"sp-direct", cluster_key},
     {"sp-mgmt", cluster_key | accepted_tokens | certificate | series_password},
     {"sp-proxy", 0},
@@ -74,6 +76,7 @@ std::vector<Rule> rules_of(const cli::Config& config, const cli::NodeConfig* nod
     allow(api_token, config.token_file, Rule::Kind::token);
     allow(accepted_tokens, config.token_file);
     if (!config.token_file.empty()) allow(accepted_tokens, config.token_file + ".second");
+    allow(csi_token, beside(config.path, "token.sp-csi"));
     allow(certificate, config.cert_file);
     allow(certificate, config.cert_key_file);
     allow(series_password, beside(real_path, "series.password"));

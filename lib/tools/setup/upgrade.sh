@@ -39,7 +39,7 @@ check_computer() {
   # shellcheck disable=SC2086 # plain paths
   needs[$1]=$(agent "$1" check ${files_of[$1]}) || accepted=''
   if [[ -n $dry_run || ${needs[$1]} != install ]]; then on "$1" rm -rf "$package_folder"; files_of[$1]=''; fi
-  [ -n "$accepted" ] || fail 5 "${name[$1]} does not accept these packages; nothing was changed. Name the new files of sp and sp-compat together"
+  [ -n "$accepted" ] || fail 5 "${name[$1]} does not accept these packages; nothing was changed. Name the new files of sp, sp-compat and sp-csi together"
 }
 
 stop_upgrade() { # computer, exit code, reason

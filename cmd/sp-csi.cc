@@ -1,0 +1,49 @@
+// sp-csi: the storage driver for Kubernetes.
+//   sp-csi [--controller] [--socket PATH]
+//   sp-csi manifests [--template NAME] [--policy NAME] [--no-snapshots]
+// Exit codes: 0 done, or ended by a signal; others: sp(7).
+#include <cstdio>
+
+#include "tools/cli/exit_code.h"
+#include "tools/csi/manifests.h"
+#include "tools/csi/service_linux.h"
+
+using namespace sp;
+
+int main(int argc, char** argv) {
+  cli::Options options("sp-csi", "Provide volumes to Kubernetes.");
+  csi::ServiceOptions service;
+  bool is_controller = false;
+  service.cluster.add(options);
+  options.verb_optional()
+      .flag("--controller", is_controller,
+            "Run the controller, instead of the service of a worker.")
+      .text("--socket", "PATH", service.socket, "Listen at this unix socket.")
+      .flag("--verbose", service.verbose, "Also log debug messages.");
+  options.check([&]() -> Status {
+    if (!options.chosen().empty() && (is_controller || !service.socket.empty()))
+      return Error(Code::invalid, "manifests takes neither --controller nor --socket");
+    if (service.socket.empty() || service.socket.starts_with('/')) return {};
+    return Error(Code::invalid, "--socket: give an absolute path");
+  });
+  options.run([&] {
+    return cli::fail("sp-csi",
+                     is_controller ? csi::run_controller(service) : csi::run_worker(service));
+  });
+
+  csi::Manifests manifests;
+  options.verb("manifests", "Print the objects that Kubernetes needs, for kubectl apply.")
+      .text("--template", "NAME", manifests.template_name,
+            "The template of the storage class (default: the only one of the tenant).")
+      .text("--policy", "NAME", manifests.policy, "The backup policy of the storage class.")
+      .text("--registry", "PREFIX", manifests.registry, "Where the images of the sidecars are.")
+      .text("--node-label", "KEY", manifests.node_label,
+            "The label of the Kubernetes nodes that run the controller (default: control plane).")
+      .flag("--no-snapshots", manifests.no_snapshots,
+            "Leave out what needs the snapshot controller.")
+      .check([&] { return manifests.check(); })
+      .run([&] {
+        return std::fputs(manifests.text().c_str(), stdout) < 0 ? cli::exit_failed : cli::exit_done;
+      });
+  return options.execute(argc, argv);
+}

@@ -1,0 +1,27 @@
+// The controller service of CSI. The id of a volume or snapshot is its name in the cluster, because
+// a restore keeps only that. Each call can be repeated, also by another process.
+// Thread rule: that of Methods. The Cluster outlives the table.
+#pragma once
+#include "tools/csi/cluster_linux.h"
+#include "tools/csi/methods.h"
+
+namespace sp::csi {
+
+void add_controller_methods(Methods& methods, Cluster& cluster);
+
+// Its parts.
+void add_volume_methods(Methods& methods, Cluster& cluster);
+void add_attachment_methods(Methods& methods, Cluster& cluster);
+void add_snapshot_methods(Methods& methods, Cluster& cluster);
+
+// Leaves the page that `request` asks for in `rows`, and returns the token of the next page.
+Result<std::string> keep_page(Rows& rows, const pb::List& request);
+
+// What is to be removed may be gone already.
+template <class Outcome>
+Result<pb::Empty> done_or_missing(const Outcome& outcome) {
+  if (outcome.ok() || is_missing(outcome)) return pb::Empty();
+  return outcome.error();
+}
+
+}  // namespace sp::csi

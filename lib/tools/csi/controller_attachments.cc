@@ -1,0 +1,121 @@
+// The calls that attach volumes to workers, and fence workers.
+#include <algorithm>
+
+#include "api/calls/attachments.h"
+#include "platform/base/reason.h"
+#include "platform/base/units.h"
+#include "tools/csi/controller.h"
+#include "tools/csi/names.h"
+#include "tools/csi/requests.h"
+
+namespace sp::csi {
+
+namespace {
+
+constexpr uint64_t attach_timeout_s = 30, worker_number_max = 4095;
+
+struct AttachmentWithRights : api::ListedAttachment {
+  std::string rights{};
+  void fields(api::Schema& v) {
+    ListedAttachment::fields(v);
+    v("rights", rights);
+  }
+};
+
+Result<ClientId> client_of(const std::string& node) {
+  SP_CHECK(require(node, "node id"));
+  const Result<uint64_t> number = parse_number(node, worker_number_max);
+  if (number.ok() && *number != 0) return static_cast<ClientId>(*number);
+  return Error(Code::not_found, "'" + node + "' is not the number of a node or host");
+}
+
+bool has_other_rights(Cluster& cluster, const std::string& id, ClientId client, bool read_only) {
+  const auto all = cluster.get<std::vector<AttachmentWithRights>>("SpAttachmentsList");
+  return all.ok() && std::ranges::any_of(*all, [&](const AttachmentWithRights& row) {
+           return row.volume == id && row.client == client && (row.rights == "ro") != read_only;
+         });
+}
+
+Status attach_to(Cluster& cluster, const pb::Attach& request, ClientId client) {
+  const bool read_only = request.readonly() || is_for_reading(request.capability());
+  api::ReassignItem item{.volume = request.id(), .mc_mode = std::string("export")};
+  (read_only ? item.ro : item.rw) = {client};
+  // The careful rules refuse a second writer, unless the request names all writers. Such a list
+  // could bring back a writer that was fenced a moment ago.
+  const bool is_shared =
+      !read_only && request.capability().access().mode() == pb::Capability::MULTI_NODE_MULTI_WRITER;
+  const auto done = cluster.change(api::VolumesReassignWait{std::vector{item}, attach_timeout_s},
+                                   is_shared ? Cluster::Rules::drivers : Cluster::Rules::careful);
+  if (done.ok()) return {};
+  const Error& error = done.error();
+  if (error.reason() == Reason::unknown_client) return Error(Code::not_found, error.message());
+  if (error.code() == Code::refused && has_other_rights(cluster, request.id(), client, read_only))
+    return Error(Code::exists, error.message());
+  return error;
+}
+
+// True only if the servers have just counted no data in the volume and in its snapshots. The data
+// below a clone may be counted for another volume, so the caller must know that this is no clone.
+bool stores_nothing(Cluster& cluster, const Row& volume) {
+  const auto volumes = cluster.get<Rows>("VolumesSpace");
+  if (!volumes.ok()) return false;
+  const auto own = std::ranges::find(*volumes, volume.global_id, &Row::global_id);
+  if (own == volumes->end() || own->stored_bytes != 0U) return false;
+  if (own->parent.empty()) return true;
+  const auto snapshots = cluster.get<Rows>("SnapshotsSpace");
+  if (!snapshots.ok()) return false;
+  std::string parent = own->parent;
+  for (size_t depth = 0; depth < snapshots->size() && !parent.empty(); ++depth) {
+    const auto row = std::ranges::find(*snapshots, parent, &Row::name);
+    if (row == snapshots->end() || row->on_volume != volume.name || row->stored_bytes != 0U)
+      return false;
+    parent = row->parent;
+  }
+  return parent.empty();
+}
+
+Result<pb::Attached> attach_volume(Cluster& cluster, const pb::Attach& request) {
+  SP_CHECK(check_capability(request.capability()));
+  SP_CHECK(check_id(api::NameKind::volume, request.id()));
+  SP_TRY(const ClientId client, client_of(request.node()));
+  SP_TRY(const auto hold, cluster.busy.hold(request.id()));
+  SP_CHECK(attach_to(cluster, request, client));
+
+  // From here on, nobody can revert or replace the volume.
+  SP_TRY(const Row row, cluster.volume(request.id()));
+  pb::Attached answer;
+  Parameters& context = *answer.mutable_context();
+  context[context_key::global_id] = row.global_id;
+  if (value_or_empty(request.volume_context(), context_key::created_empty) == row.global_id &&
+      stores_nothing(cluster, row))
+    context[context_key::empty_bytes] = std::to_string(row.size_bytes);
+  return answer;
+}
+
+// Kubernetes asks for this when the worker has unmounted the volume, or has been given up. A dead
+// worker would never confirm a detach, so the servers fence it.
+Status fence(Cluster& cluster, const pb::Detach& request) {
+  SP_CHECK(check_id(api::NameKind::volume, request.id()));
+  api::ReassignItem item{
+      .volume = request.id(), .detach_all = request.node().empty(), .force = true};
+  if (!item.detach_all) {
+    SP_TRY(const ClientId client, client_of(request.node()));
+    item.detach = {client};
+  }
+  SP_TRY(const auto hold, cluster.busy.hold(request.id()));
+  SP_CHECK(cluster.change(api::VolumesReassignWait{std::vector{item}, 0}));
+  return {};
+}
+
+Result<pb::Empty> detach_volume(Cluster& cluster, const pb::Detach& request) {
+  return done_or_missing(fence(cluster, request));
+}
+
+}  // namespace
+
+void add_attachment_methods(Methods& methods, Cluster& cluster) {
+  methods.add<method::ControllerPublishVolume>(cluster, attach_volume);
+  methods.add<method::ControllerUnpublishVolume>(cluster, detach_volume);
+}
+
+}  // namespace sp::csi

@@ -1,0 +1,19 @@
+// The objects that Kubernetes needs for sp-csi, as YAML. A plain value; it asks no cluster.
+#pragma once
+#include <string>
+
+#include "platform/base/result.h"
+
+namespace sp::csi {
+
+struct Manifests {
+  std::string template_name, policy;  // of the storage class; empty: not set
+  std::string registry = "registry.k8s.io/sig-storage";
+  std::string node_label = "node-role.kubernetes.io/control-plane";
+  bool no_snapshots = false;
+
+  Status check() const;      // Code::invalid, with one line for each wrong option
+  std::string text() const;  // only after check()
+};
+
+}  // namespace sp::csi

@@ -1,0 +1,144 @@
+#include "tools/csi/requests.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cctype>
+
+#include "backup/volumecare/point.h"
+#include "platform/base/reason.h"
+#include "platform/base/units.h"
+#include "tools/csi/names.h"
+
+namespace sp::csi {
+
+namespace {
+
+// True for the parameters that the sidecars add.
+bool read_metadata(std::string_view key, const std::string& value, api::Schema::Tags& tags) {
+  constexpr std::string_view prefix = "csi.storage.k8s.io/";
+  if (!key.starts_with(prefix)) return false;
+  key.remove_prefix(prefix.size());
+  if (key == "pvc/name") tags[tag::claim] = as_tag_value(value);
+  if (key == "volumesnapshot/name") tags[tag::snapshot] = as_tag_value(value);
+  if (key == "pvc/namespace" || key == "volumesnapshot/namespace")
+    tags[tag::name_space] = as_tag_value(value);
+  return true;
+}
+
+Status read_setting(const std::string& key, const std::string& value, VolumeSettings& settings) {
+  if (value.empty()) return Error(Code::invalid, "give a value, or leave it out");
+  if (key == "template") {
+    settings.template_name = value;
+  } else if (key == "vc-policy") {
+    settings.tags[care::tag::policy] = value;
+  } else if (key == "iops") {
+    SP_TRY(const uint64_t count, parse_number(value, UINT32_MAX));
+    settings.limits.iops = api::Fields::Limit{count};
+  } else if (key == "bandwidth") {
+    SP_TRY(const uint64_t bytes, parse_size(value));
+    settings.limits.bandwidth = api::Fields::Limit{bytes};
+  } else if (key == "guaranteed-iops") {
+    SP_TRY(settings.limits.guaranteed_iops, parse_number(value, map::guaranteed_iops_max));
+  } else if (key == "limits") {
+    if (value != "total" && value != "per-gib")
+      return Error(Code::invalid, "write total or per-gib");
+    settings.limits.type = value == "total" ? "total" : "perGiB";
+  } else {
+    return Error(Code::invalid,
+                 "it is unknown; use template, vc-policy, iops, bandwidth, guaranteed-iops, limits "
+                 "or csi.storage.k8s.io/fstype");
+  }
+  return {};
+}
+
+}  // namespace
+
+Status require(const std::string& value, std::string_view what) {
+  if (value.empty()) return Error(Code::invalid, fmt::format("the {} is missing", what));
+  return {};
+}
+
+Status require_path(const std::string& path, std::string_view what) {
+  SP_CHECK(require(path, what));
+  if (path.starts_with('/') && path.find('\0') == std::string::npos) return {};
+  return Error(Code::invalid, fmt::format("the {} must be an absolute path", what));
+}
+
+Status check_capability(const pb::Capability& capability) {
+  const auto mode = capability.access().mode();
+  if (!capability.has_block() && !capability.has_mount())
+    return Error(Code::invalid, "the volume capability is missing");
+  if (mode == pb::Capability::UNKNOWN || !pb::Capability::Mode_IsValid(mode))
+    return Error(Code::invalid, "the access mode is missing or unknown");
+  if (capability.has_block()) return {};
+  if (mode == pb::Capability::MULTI_NODE_MULTI_WRITER ||
+      mode == pb::Capability::MULTI_NODE_SINGLE_WRITER)
+    return Error(Code::invalid,
+                 "several workers cannot share a writable file system: use ReadWriteOnce, "
+                 "volumeMode: Block, or an NFS share of sp-share(8)");
+  const std::string& type = capability.mount().fs_type();
+  if (type.empty() || type == "ext4" || type == "xfs") return {};
+  return Error(Code::invalid,
+               fmt::format("the file system '{}' is not supported: use ext4 or xfs", type));
+}
+
+Status check_capabilities(const Capabilities& capabilities) {
+  for (const pb::Capability& capability : capabilities) SP_CHECK(check_capability(capability));
+  return {};
+}
+
+bool is_for_reading(const pb::Capability& capability) {
+  return capability.access().mode() == pb::Capability::SINGLE_NODE_READER_ONLY ||
+         capability.access().mode() == pb::Capability::MULTI_NODE_READER_ONLY;
+}
+
+Result<uint64_t> size_in(const pb::Range& range, uint64_t bytes_min) {
+  if (range.required_bytes() < 0 || range.limit_bytes() < 0)
+    return Error(Code::invalid, "a size cannot be negative");
+  const uint64_t least = std::max<uint64_t>(range.required_bytes(), bytes_min);
+  const uint64_t bytes =
+      (least + limits::block_bytes - 1) / limits::block_bytes * limits::block_bytes;
+  uint64_t most = limits::volume_bytes_max;
+  if (range.limit_bytes() != 0) most = std::min<uint64_t>(most, range.limit_bytes());
+  if (bytes <= most) return bytes;
+  return Error(Code::invalid,
+               fmt::format("the volume needs {} bytes, but the limit is {}", bytes, most))
+      .because(Reason::too_large);
+}
+
+bool is_in(const pb::Range& range, uint64_t bytes) {
+  return std::cmp_greater_equal(bytes, range.required_bytes()) &&
+         (range.limit_bytes() == 0 || std::cmp_less_equal(bytes, range.limit_bytes()));
+}
+
+Status VolumeSettings::read(const Parameters& parameters) {
+  for (const auto& pair : parameters) {
+    if (read_metadata(pair.first, pair.second, tags)) continue;
+    if (Status status = read_setting(pair.first, pair.second, *this); !status.ok())
+      return std::move(status).error().with(fmt::format("parameter '{}'", pair.first));
+  }
+  if (limits.type && !limits.iops && !limits.bandwidth)
+    return Error(Code::invalid, "parameter 'limits': give iops or bandwidth too");
+  return {};
+}
+
+Result<api::Schema::Tags> snapshot_tags_of(const Parameters& parameters) {
+  api::Schema::Tags tags;
+  for (const auto& pair : parameters)
+    if (!read_metadata(pair.first, pair.second, tags))
+      return Error(Code::invalid,
+                   fmt::format("a snapshot class takes no parameters: remove '{}'", pair.first));
+  return tags;
+}
+
+std::string as_tag_value(std::string_view text) {
+  std::string value(text.substr(0, limits::name_bytes_max));
+  const auto is_foreign = [](unsigned char c) {
+    return std::isalnum(c) == 0 && c != '_' && c != '-' && c != '.';
+  };
+  std::ranges::replace_if(value, is_foreign, ':');
+  return value;
+}
+
+}  // namespace sp::csi

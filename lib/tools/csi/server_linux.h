@@ -1,0 +1,16 @@
+// Serves Methods by gRPC on a unix socket. No other part of sp-csi sees gRPC.
+// Thread rule: call serve_and_exit() before any other thread exists.
+#pragma once
+#include "platform/base/log.h"
+#include "tools/csi/methods.h"
+
+namespace sp::csi {
+
+// Returns only if it cannot listen. A signal ends the process without waiting for calls, because
+// they may hang on a device, and Kubernetes repeats them.
+Error serve_and_exit(const std::string& socket, const Methods& methods, Log& log);
+
+// From any thread: ends the process with exit code 1, so that systemd starts it again.
+void fail_service();
+
+}  // namespace sp::csi

@@ -1,0 +1,79 @@
+#include "tools/csi/service_linux.h"
+
+#include <filesystem>
+
+#include "tools/cli/api_access.h"
+#include "tools/csi/controller.h"
+#include "tools/csi/names.h"
+#include "tools/csi/node_linux.h"
+#include "tools/csi/server_linux.h"
+
+namespace sp::csi {
+
+namespace {
+
+constexpr char worker_socket[] = "/var/lib/kubelet/plugins_registry/sp-csi.sock";
+
+Log service_log(const ServiceOptions& options) {
+  return Log::to_stderr("sp-csi", options.verbose ? LogLevel::debug : LogLevel::info);
+}
+
+// Some versions of kubelet try again only when the socket is created again.
+Result<pb::Empty> note_registration(Log& log, const pb::Registered& request) {
+  if (request.ok()) {
+    log.info("registered with kubelet");
+  } else {
+    log.error("kubelet has refused the registration", {{"error", request.error()}});
+    fail_service();
+  }
+  return pb::Empty();
+}
+
+// Kubelet finds the socket in its folder of plugins, and asks it what it is.
+void add_registration_methods(Methods& methods, const std::string& socket, Log& log) {
+  pb::Registration registration;
+  registration.set_type("CSIPlugin");
+  registration.set_name(driver_name);
+  registration.set_endpoint(socket);
+  registration.add_versions("1.0.0");
+  methods.add_constant<method::GetInfo>(registration);
+  methods.add<method::NotifyRegistrationStatus>(log, note_registration);
+}
+
+}  // namespace
+
+Error run_controller(const ServiceOptions& options) {
+  SP_TRY(cli::Config config, options.cluster.load());
+  // Kubernetes must get neither the node's token nor the local socket, which have all rights.
+  config.token_file =
+      std::filesystem::path(config.path).lexically_normal().replace_filename("token.sp-csi");
+  if (auto token = cli::load_token(config); !token.ok())
+    return std::move(token).error().with("the controller needs its own token (sp-kubernetes(7))");
+  SP_TRY(api::ClientOptions access,
+         cli::api_options(config, static_cast<NodeId>(options.cluster.node.value_or(0))));
+  Cluster cluster(std::move(access));
+  Log log = service_log(options);
+  Methods methods;
+  add_identity_methods(methods);
+  add_controller_methods(methods, cluster);
+  const std::string usual = std::string(controller_folder) + '/' + controller_socket_name;
+  return serve_and_exit(options.socket.empty() ? usual : options.socket, methods, log);
+}
+
+Error run_worker(const ServiceOptions& options) {
+  SP_TRY(const cli::Config config, options.cluster.load());
+  SP_TRY(const cli::NodeConfig own, options.cluster.own(config));
+  if (!own.block_devices)
+    return {Code::invalid,
+            "a worker needs block devices: remove block_devices from " + config.path};
+  const std::string socket = options.socket.empty() ? worker_socket : options.socket;
+  Log log = service_log(options);
+  Worker worker{own.id, own.block_dir, log};
+  Methods methods;
+  add_identity_methods(methods);
+  add_node_methods(methods, worker);
+  add_registration_methods(methods, socket, log);
+  return serve_and_exit(socket, methods, log);
+}
+
+}  // namespace sp::csi

@@ -1,0 +1,17 @@
+// The two services of sp-csi(8). Each returns only if it cannot start, and otherwise ends the
+// process at a signal. Thread rule: the main thread, before any other exists.
+#pragma once
+#include "tools/cli/options.h"
+
+namespace sp::csi {
+
+struct ServiceOptions {
+  cli::ClusterOptions cluster;
+  std::string socket;  // empty: the default of the service
+  bool verbose = false;
+};
+
+Error run_controller(const ServiceOptions& options);
+Error run_worker(const ServiceOptions& options);
+
+}  // namespace sp::csi

@@ -1,0 +1,38 @@
+# sp-csi, as far as it needs no cluster. tests/system/csi_test.sh has the rest.
+load helper
+
+teardown() { [ -z "${service:-}" ] || kill "$service" 2>/dev/null || true; }
+
+@test "the manifests have the options, and refuse text that would change their structure" {
+  run sp-csi manifests --template 123 --policy no --no-snapshots
+  assert_success
+  assert_line '  template: "123"'
+  assert_line '  vc-policy: "no"'
+  refute_output --regexp 'csi-snapshotter|VolumeSnapshotClass'
+  run sp-csi manifests --template 'a"b' --registry $'a\nb'
+  assert_failure 2
+  assert_output --regexp '--template: .*--registry: '
+  run bash -c 'sp-csi manifests >/dev/full'
+  assert_failure
+}
+
+@test "the controller does not take the token of the node" {
+  make_config
+  run timeout 20 sp-csi --controller --socket "$BATS_TEST_TMPDIR/socket"
+  assert_failure 3
+  assert_output --partial token.sp-csi
+}
+
+@test "the socket is private, belongs to one process, and goes at a signal" {
+  make_config
+  socket="$BATS_TEST_TMPDIR/a #%41?"
+  sp-csi --socket "$socket" 3>&- &
+  service=$!
+  until [ -S "$socket" ]; do kill -0 "$service"; sleep 0.05; done
+  assert_equal "$(stat -c %a "$socket")" 700
+  run timeout 20 sp-csi --socket "$socket"
+  assert_failure 5
+  kill "$service"
+  wait "$service"
+  [ ! -e "$socket" ]
+}

@@ -1,0 +1,312 @@
+#!/usr/bin/env bash
+# csi_test.sh [PART...]: drives the sockets of sp-csi as Kubernetes does. After each call, the service is killed, and a new one must give the same answer.
+# strace kills it inside of calls too. Needs root and a FUSE device.
+# shellcheck disable=SC1091,SC2016,SC2154 # what csi_cluster.sh sets
+set -euo pipefail
+# A namespace of another test must not get a copy of our mounts, which would keep their devices busy.
+[ -n "${SP_TEST_UNSHARED:-}" ] || SP_TEST_UNSHARED=1 exec "$(dirname "$0")/own_mounts.sh" "$0" "$@"
+. "$(dirname "$0")/csi_cluster.sh"
+declare -A status_code=([INVALID]=3 [NOT_FOUND]=5 [EXISTS]=6 [EXHAUSTED]=8 [PRECONDITION]=9 [ABORTED]=10 [RANGE]=11 [UNIMPLEMENTED]=12 [INTERNAL]=13)
+declare -A capability=() volume_context=() context=()
+mib=1048576 mounts=$dir/mounts
+
+same() { [ "$1" = "$2" ] || fail "$3: '$1' instead of '$2'"; }
+answer() { jq -cSr "$1" "$dir/answer"; }
+
+# The ways to make a call. Each takes the service, the method and the members of the request. $how chooses one.
+once() { csi_tool "$dir/$1.sock" <<<"$2 {$3}" >"$dir/answer" 2>"$dir/call.log"; }
+twice() {
+  once "$@" || fail "$*"
+  mv "$dir/answer" "$dir/first"
+  start_service "$1"
+  once "$@" || fail "repeated: $*"
+  cmp -s "$dir/first" "$dir/answer" || same "$(answer .)" "$(jq -cS . "$dir/first")" "repeated $2"
+}
+failing() {
+  local code=0
+  once "$@" || code=$?
+  same "$code" "${status_code[$expected]}" "status of $*"
+  grep -qF -- "$words" "$dir/call.log" || fail "$2 does not say '$words'"
+}
+killed() { # at each SYSTEM_CALL:NUMBER of $points
+  local point
+  for point in $points; do
+    start_traced "$1" "${point%:*}" "signal=KILL:when=${point#*:}"
+    if once "$@"; then fail "$2 was not killed at $point"; fi
+    wait_for 'grep -q "killed by SIGKILL" "$dir/trace"'
+  done 2> >(grep -v ' Killed ' >&2)
+  start_service "$1"
+  wait_for "once ${*@Q}"
+}
+call() { "${how:-twice}" "$@"; }
+refused() { how=failing expected=$1 words=$2 "${@:3}"; }
+killed_at() { how=killed points=$1 "${@:2}"; }
+start_traced() { start_service "$1" strace -D -f -b execve -o "$dir/trace" -e "trace=$2" -e "inject=$2:$3" "${@:4}"; }
+
+create() { # name, MiB, "block" or file system, access mode, more members
+  local type="mount: {fs_type: '$3'}"
+  [ "$3" != block ] || type='block: {}'
+  capability[$1]="{$type, access: {mode: '${4:-SINGLE_NODE_WRITER}'}}"
+  call controller CreateVolume "name: '$1', range: {required_bytes: $(($2 * mib))}, capabilities: [${capability[$1]}], ${5:-}"
+  [ ! -s "$dir/answer" ] || volume_context[$1]=$(answer '.volume.context // {}')
+}
+delete() { call controller DeleteVolume "id: 'k8s-$1'"; }
+# These take a name, a worker, and more members.
+attach() {
+  call controller ControllerPublishVolume "id: 'k8s-$1', node: '$2', capability: ${capability[$1]}, volume_context: ${volume_context[$1]}, ${3:-}"
+  [ ! -s "$dir/answer" ] || context[$1]=$(answer .context)
+}
+staged() { echo "id: 'k8s-$1', context: ${context[$1]}, capability: ${capability[$1]}, staging_path: '$mounts/staged-$1$2'"; }
+stage() { call "$2" NodeStageVolume "$(staged "$@")"; }
+publish() { call "$2" NodePublishVolume "$(staged "$@"), path: '$mounts/$1$2${pod:-}', ${3:-}"; }
+unpublish() { call "$2" NodeUnpublishVolume "id: 'k8s-$1', path: '$mounts/$1$2${pod:-}'"; }
+unstage() { call "$2" NodeUnstageVolume "id: 'k8s-$1', path: '$mounts/staged-$1$2'"; }
+detach() { call controller ControllerUnpublishVolume "id: 'k8s-$1', node: '$2'"; }
+use() { attach "$@"; stage "$@"; publish "$@"; }
+release() { unpublish "$@"; unstage "$@"; detach "$@"; }
+
+put() { dd if="$dir/data" of="$1" bs=4k conv=notrunc,fsync status=none "${@:2}"; }
+shown() { sp-volume list --json | jq -r ".[] | select(.name == \"k8s-$1\") | $2"; }
+mib_of() { df -BM --output=size "$1" | tr -dc 0-9; }
+
+part_life() {
+  create web 300 xfs '' "parameters: {iops: '50000', 'csi.storage.k8s.io/pvc/name': 'www'}"
+  same "$(shown web '"\(.iops) \(.tags["csi-claim"]) \(.tenant)"')" "50000 www k8s" "the new volume"
+  attach web 1
+  same "$(answer .context.emptyBytes)" $((300 * mib)) "the report on a new volume"
+  refused PRECONDITION 'not staged' publish web 1
+  stage web 1
+  publish web 1
+  put "$mounts/web1/file"
+  pod=b killed_at mount:2 publish web 1 'readonly: true'
+  [ ! -w "$mounts/web1b/file" ] || fail "a read-only mount is writable"
+  call controller CreateSnapshot "volume_id: 'k8s-web', name: 'monday'"
+  call controller ControllerExpandVolume "id: 'k8s-web', range: {required_bytes: $((600 * mib))}"
+  call 1 NodeExpandVolume "id: 'k8s-web', path: '$mounts/web1b', staging_path: '$mounts/staged-web1', range: {required_bytes: $((600 * mib))}"
+  once 1 NodeGetVolumeStats "id: 'k8s-web', path: '$mounts/web1'"
+  [ "$(answer '.usage[0].total')" -gt $((500 * mib)) ] || fail "the file system has not grown"
+  once controller ControllerExpandVolume "id: 'k8s-web', range: {required_bytes: 4096}"
+  same "$(shown web .size)" $((600 * mib)) "the size after a smaller request"
+  pod=b killed_at 'umount2:1 rmdir:1' unpublish web 1
+
+  create larger 900 xfs '' "source: {snapshot: {id: 'k8s-monday'}}"
+  how=once use larger 1
+  cmp "$dir/data" "$mounts/larger1/file"
+  [ "$(mib_of "$mounts/larger1")" -gt 800 ] || fail "a larger clone has not grown"
+  refused PRECONDITION attached delete web
+  release web 1
+  delete web
+  sp-volume deleted | grep k8s-web >/dev/null || fail "the volume is not in the trash"
+  call controller ListSnapshots "volume_id: 'k8s-web'"
+  same "$(answer '.entries[].snapshot.id')" k8s-monday "the snapshots of a deleted volume"
+  call controller DeleteSnapshot "id: 'k8s-monday'"
+  how=once create larger 900 xfs '' "source: {snapshot: {id: 'k8s-monday'}}"
+  how=once release larger 1
+}
+
+part_interrupted() {
+  killed_at "$(echo recvfrom:{1..4})" create half 32 ext4
+  killed_at recvfrom:1 attach half 1
+  # During mkfs, before and after the mark, in the middle, and before and after the first block.
+  killed_at 'wait4:1 pwrite64:1 pwrite64:2 pwrite64:3 fsync:2 fsync:3' stage half 1
+  how=once unstage half 1
+  e2fsck -fn "$dir/dev/k8s-half" >"$dir/fsck.log" 2>&1
+  killed_at recvfrom:1 detach half 1
+
+  local how=once first
+  create slow 16 ext4
+  attach slow 1
+  mkdir "$dir/bin"
+  printf '#!/bin/sh\ntouch "$0.runs"\nwhile [ -e "$0.runs" ]; do sleep 0.05; done\nexec %s "$@"\n' "$(command -v mkfs.ext4)" >"$dir/bin/mkfs.ext4"
+  chmod +x "$dir/bin/mkfs.ext4"
+  start_service 1 "PATH=$dir/bin:$PATH"
+  stage slow 1 &
+  first=$!
+  wait_for '[ -e "$dir/bin/mkfs.ext4.runs" ]'
+  refused ABORTED 'still running' stage slow 1
+  rm "$dir/bin/mkfs.ext4.runs"
+  wait "$first"
+  start_service 1
+  release slow 1
+}
+
+stays_untouched() { # name, status, words
+  local before
+  before=$(dd if="$dir/dev/k8s-$1" bs=4M iflag=direct status=none | cksum)
+  refused "$2" "$3" stage "$1" 1
+  same "$(dd if="$dir/dev/k8s-$1" bs=4M iflag=direct status=none | cksum)" "$before" "the content of $1"
+}
+part_never_formatted() {
+  local how=once device=$dir/dev/k8s-old
+  # In all these cases, the worker has the old report that the volume is empty.
+  create old 32 ext4
+  attach old 1
+  start_traced 1 pread64 error=EIO -P "$(realpath "$device")"
+  stays_untouched old INTERNAL 'Input/output error'
+  start_service 1
+  stage old 1
+  unstage old 1
+  capability[old]=${capability[old]/ext4/xfs}
+  stays_untouched old PRECONDITION 'ext4 instead of xfs'
+  capability[old]=${capability[old]/xfs/ext4}
+  dd if=/dev/zero of="$device" bs=1M count=1 oflag=direct status=none
+  stays_untouched old PRECONDITION 'holds data'
+  blkdiscard -f "$device" 2>/dev/null
+  mkswap -q "$device"
+  stays_untouched old PRECONDITION 'holds data'
+  echo , | sfdisk -q --no-reread --no-tell-kernel "$device" >/dev/null 2>&1
+  stays_untouched old PRECONDITION 'partition table'
+
+  # One block without a signature: in the volume, in its snapshot, and below a clone.
+  create deep 32 ext4
+  attach deep 1
+  put "$dir/dev/k8s-deep" seek=7000 count=1
+  attach deep 1
+  stays_untouched deep PRECONDITION 'holds data'
+  call controller CreateSnapshot "volume_id: 'k8s-deep', name: 'below'"
+  attach deep 1
+  stays_untouched deep PRECONDITION 'holds data'
+  create above 32 ext4 '' "source: {snapshot: {id: 'k8s-below'}}"
+  sp-snap delete k8s-below --yes --now >/dev/null
+  attach above 1
+  stays_untouched above PRECONDITION 'holds data'
+
+  create blank 16 ext4
+  create twin 16 ext4 '' "source: {volume: {id: 'k8s-blank'}}"
+  use twin 1
+  release twin 1
+}
+
+part_block() {
+  local how=once
+  create disk 4 block MULTI_NODE_MULTI_WRITER
+  how=twice use disk 1
+  use disk 2
+  put "$mounts/disk1"
+  cmp -n 65536 "$dir/data" "$mounts/disk2"
+  pod=b refused PRECONDITION ReadOnlyMany publish disk 1 'readonly: true'
+  release disk 1
+  put "$mounts/disk2"
+  release disk 2
+  create golden 4 block MULTI_NODE_READER_ONLY "source: {volume: {id: 'k8s-disk'}}"
+  use golden 1
+  cmp -n 65536 "$dir/data" "$mounts/golden1"
+  if put "$mounts/golden1" 2>/dev/null; then fail "a read-only device is writable"; fi
+  detach golden 1
+  release golden 1
+}
+
+part_restore() {
+  local how=once
+  printf '[format]\nversion = 1.0\n[policy:daily]\nevery = 1d\nlast = 3\n' | sp-vcctl config set - >/dev/null
+  create kept 16 ext4 SINGLE_NODE_SINGLE_WRITER "parameters: {'vc-policy': 'daily'}"
+  use kept 1
+  pod=b refused PRECONDITION 'for one pod' publish kept 1
+  put "$mounts/kept1/file"
+  sp-vcctl run >/dev/null
+  call controller ListSnapshots "volume_id: 'k8s-kept'"
+  same "$(answer .)" '{}' "the snapshots of a volume with a recovery point"
+  call controller GetSnapshot "id: '$(sp-snap list k8s-kept --json | jq -r '.[0].name')'"
+  refused PRECONDITION 'recovery point' call controller DeleteSnapshot "id: '$(answer .snapshot.id)'"
+  for loss in true delete; do
+    rm "$mounts/kept1/file"
+    release kept 1
+    "$loss" kept
+    sp-vcctl revert k8s-kept latest --yes >/dev/null
+    use kept 1
+    cmp "$dir/data" "$mounts/kept1/file"
+  done
+  release kept 1
+}
+
+part_dead_worker() {
+  local how=once name
+  create ext4 16 ext4
+  create xfs 300 xfs
+  for name in ext4 xfs; do
+    use $name 2
+    put "$mounts/${name}2/file"
+  done
+  cluster stop 2 --only block >/dev/null
+  cluster kill "$(sp-status --json | jq .cluster.activeMgmt)" --only mgmt >/dev/null
+  wait_for 'once controller ListVolumes ""'
+  for name in ext4 xfs; do
+    refused PRECONDITION 'client 2' attach $name 1
+    detach $name 2
+    use $name 1
+  done
+  cluster start 2 >/dev/null
+  for name in ext4 xfs; do
+    if put "$mounts/${name}2/file" seek=1 2>/dev/null; then fail "a fenced worker has written"; fi
+    release $name 1
+  done
+  # Kubelet cleans up first, or else the pod returns to the dead mounts.
+  release ext4 2
+  for name in ext4 xfs; do
+    use $name 2
+    cmp "$dir/data" "$mounts/${name}2/file"
+    release $name 2
+  done
+}
+
+part_settings() {
+  local how=once
+  create one 1 block
+  refused EXISTS 'another size' create one 2 block
+  refused INVALID "'iosp'" create bad 1 block '' "parameters: {iosp: '1'}"
+  refused INVALID ReadWriteOnce create bad 16 ext4 MULTI_NODE_MULTI_WRITER
+  refused INVALID 'ext4 or xfs' create bad 16 btrfs
+  refused INVALID '../bad' create ../bad 1 block
+  refused RANGE limit create bad $((1 << 42)) block
+  refused NOT_FOUND 'client 60' attach one 60
+  refused UNIMPLEMENTED 'this socket' call 1 DeleteVolume "id: 'k8s-one'"
+  detach one 60
+  sp-volume create k8s-foreign --size 1M --template demo >/dev/null
+  delete foreign
+  same "$(shown foreign .size)" $mib "a volume of no tenant"
+
+  sp-template create second --place-all demo --copies 2 >/dev/null
+  refused INVALID 'demo second' create bad 1 block
+  how=twice create two 1 block '' "parameters: {template: 'second'}, source: {volume: {id: 'k8s-one'}}"
+  twice controller ControllerModifyVolume "id: 'k8s-one', parameters: {template: 'second', bandwidth: '1M'}"
+  wait_for '[ "$(shown two .templateName) $(shown one .templateName) $(shown one .bw)" = "second second $mib" ]'
+  sp-token rotate k8s --output "$dir/cluster/token.sp-csi" --overwrite >/dev/null
+  sp-token revoke k8s --old --yes >/dev/null
+  sp-tenant update k8s --max-size 1M >/dev/null
+  refused EXHAUSTED quota create bad 1 block '' "parameters: {template: 'demo'}"
+  create one 1 block
+  call controller GetCapacity ''
+  same "$(answer .)" '{}' "the capacity above the quota"
+  call 1 GetInfo ''
+  same "$(answer .endpoint)" "$dir/1.sock" "the endpoint for kubelet"
+}
+
+# Not in the default list, because it is slow.
+part_full() {
+  local how=once filler staging
+  create filler 2048 block
+  attach filler 2
+  dd if=/dev/urandom of="$dir/dev-node2/k8s-filler" bs=1M oflag=direct 2>/dev/null &
+  filler=$!
+  looks=2400 wait_for '[[ $(sp-status) == *"no writes"* ]]'
+  create late 4096 ext4
+  attach late 1
+  csi_tool "$dir/1.sock" <<<"NodeStageVolume {$(staged late 1)}" >/dev/null &
+  staging=$!
+  detach filler 2
+  delete filler
+  wait "$filler" || true
+  wait "$staging"
+  release late 1
+}
+
+begin_csi_cluster --size 512M
+start_service 1
+start_service 2
+head -c 64k /dev/urandom >"$dir/data"
+[ $# -gt 0 ] || set -- life interrupted never_formatted block restore dead_worker settings
+for part; do
+  "part_$part"
+  echo "$part: passed after $SECONDS s"
+done
+same "$(findmnt -rno TARGET | grep "^$mounts/")" '' "mounts at the end"
