@@ -37,6 +37,7 @@ parts=( # name, whether it needs root, command, title (none if the command print
   "size||sizes|Size"
   "state||state_bench.sh|Copies of the state"
   "members|root|members|Members of a system"
+  "csi|root|claims|Kubernetes claims"
   "points|root|points|Recovery points"
   "sites||sites_bench.sh|Other sites"
   "streams||streams|Streams, images and moves"
@@ -174,6 +175,7 @@ members() {
 
 reactors() { reactors_bench.sh; echo; reactors_bench.sh "$disk_dir"; }
 sizes() { size_bench.sh; echo; names_bench.sh "${NAMES:-10000}"; }
+claims() { compile sp-csi csi_tool; csi_bench.sh; }
 points() { care_bench.sh; echo; dr_bench.sh; }
 streams() { stream_bench.sh "$disk_dir"; }
 series() { series.sh; echo; usage.sh; }

@@ -1,0 +1,144 @@
+#!/usr/bin/env bash
+# kubernetes.sh: the examples of sp-kubernetes(7) in a real Kubernetes. The control plane and the sidecars are processes in a network namespace without a
+# route. The sidecars have the arguments and the account of our manifests. The worker is an emulated machine: kubernetes_worker.sh. Needs root.
+#   KUBERNETES=FOLDER     has the programs that are listed below; without it, the test is skipped
+#   SNAPSHOT_CRDS=FOLDER  has the resource definitions of the snapshot controller, as snapshot.*.yaml
+# shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what csi_cluster.sh sets and uses
+set -euo pipefail
+for program in etcd kube-{apiserver,controller-manager} kube{ctl,let} csi-{provisioner,attacher,resizer,snapshotter} snapshot-controller \
+  containerd{,-shim-runc-v2} ctr runc socat; do
+  [ -x "${KUBERNETES:-}/$program" ] || { echo "skipped: set KUBERNETES to a folder that has $program"; exit 77; }
+done
+[ -d "${SNAPSHOT_CRDS:-}" ] || { echo "skipped: set SNAPSHOT_CRDS"; exit 77; }
+if [ "${1:-}" != --inside ]; then
+  "$(dirname "$0")/../guest/run.sh" --prepare
+  exec unshare --net "$0" --inside
+fi
+ip link set lo up
+. "$(dirname "$0")/csi_cluster.sh"
+share=$dir/share server=https://127.0.0.1:6443 looks=12000
+export PATH=$KUBERNETES:$PATH KUBECONFIG=$share/admin.conf KUBECACHEDIR=$dir/cache
+
+step() { echo "== $* ($SECONDS s)"; }
+launch() { "$@" >"$dir/$1.log" 2>&1 & pid_of[$1]=$!; }
+await() { kubectl wait --timeout 300s "$1" --for "jsonpath={$2}=$3" || { kubectl get events >&2; fail "$*"; }; }
+example() { # name: the block of the man page that has this object
+  awk -v name="metadata: {name: $1}" '/^\.Ed/ && index(text, name) { printf "%s", text } { text = text $0 "\n" } /^\.Bd/ { text = "" }' "$root/man/sp-kubernetes.7"
+}
+apply() { kubectl apply -f -; }
+volume_of() { echo "k8s-$(kubectl get pvc "$1" -o 'jsonpath={.spec.volumeName}')"; }
+await_detached() { kubectl wait --timeout 300s --for delete volumeattachments --all; }
+kubeconfig() { # token
+  echo "{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c, user: c}}], users: [{name: c, user: {token: '$1'}}],
+    clusters: [{name: c, cluster: {server: '$server', certificate-authority-data: '$(base64 -w0 "$dir/api.crt")'}}]}" | sed '1i ---'
+}
+start_pod() { # name, claim, script, how the container gets the claim
+  apply <<END
+apiVersion: v1
+kind: Pod
+metadata: {name: $1}
+spec:
+  nodeName: worker1
+  hostNetwork: true
+  restartPolicy: Never
+  automountServiceAccountToken: false
+  securityContext: {fsGroup: 1000}
+  volumes: [{name: v, persistentVolumeClaim: {claimName: $2}}]
+  containers:
+  - name: c
+    image: localhost/busybox:1
+    imagePullPolicy: Never
+    command: [/busybox, sh, -ec, '$3']
+    ${4:-"volumeMounts: [{name: v, mountPath: /v}]"}
+END
+}
+finish_pods() { for pod; do await "pod/$pod" .status.phase Succeeded && kubectl delete pod "$pod" || fail "$pod"; done; }
+
+start_control_plane() {
+  local token
+  token=$(openssl rand -hex 16)
+  openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=api -addext subjectAltName=IP:127.0.0.1 -keyout "$dir/api.key" -out "$dir/api.crt" 2>/dev/null
+  echo "$token,admin,1,system:masters" >"$dir/tokens"
+  kubeconfig "$token" >"$KUBECONFIG"
+  launch etcd --data-dir "$dir/etcd"
+  launch kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --advertise-address 127.0.0.1 --endpoint-reconciler-type none \
+    --tls-cert-file "$dir/api.crt" --tls-private-key-file "$dir/api.key" --token-auth-file "$dir/tokens" --authorization-mode RBAC \
+    --service-account-{signing-,}key-file="$dir/api.key" --service-account-issuer "$server" --service-cluster-ip-range 10.96.0.0/24
+  looks=120 wait_for 'sleep 1; kubectl get --raw /readyz &>/dev/null'
+  cat "$SNAPSHOT_CRDS"/snapshot.*.yaml | apply
+  kubectl wait --for condition=Established crd --all
+  launch kube-controller-manager --kubeconfig "$KUBECONFIG" --secure-port 0 --leader-elect=false
+  launch snapshot-controller --kubeconfig "$KUBECONFIG"
+}
+
+start_sidecars() {
+  local words
+  sp-csi manifests | kubectl apply --warnings-as-errors -f -
+  kubeconfig "$(kubectl -n sp-csi create token sp-csi)" >"$dir/sidecars.conf"
+  while read -ra words; do
+    launch "${words[@]/=\/csi/=$dir}" --kubeconfig "$dir/sidecars.conf" --leader-election-namespace sp-csi
+  done < <(kubectl -n sp-csi get deployment sidecars -o json | jq -r '.spec.template.spec.containers[] | [.name] + .args | join(" ")')
+  kubectl -n sp-csi wait --timeout 120s deployment/sidecars --for 'jsonpath={.status.replicas}=2'
+}
+
+start_worker() {
+  sp-host add worker1 >"$share/ticket"
+  sed -E 's,^(key|token)_file.*,\1_file = "/nonexistent",' "$SP_CONFIG" >"$share/sp.toml"
+  declare -p PATH port >"$share/settings"
+  SHARE=$share MEM=2048 TIME_LIMIT=1800 MODULES='nbd loop ext4 xfs' "$root/tests/guest/run.sh" "$root/tests/system/kubernetes_worker.sh" >"$dir/worker.log" 2>&1 &
+  wait_for "kill -0 $! || fail 'the worker has ended'; grep -q 'registered with kubelet' '$dir/worker.log'"
+}
+
+begin_csi_cluster --nodes 1 --size 2G
+sp-template create nvme --place-all demo --copies 1 >/dev/null 2>&1
+sp-tenant update k8s --templates nvme >/dev/null
+printf '[format]\nversion = 1.0\n[policy:daily]\nevery = 1d\nlast = 3\n[template:nvme]\npolicy = daily\n' | sp-vcctl config set - >/dev/null
+mkdir "$share"
+ln -s "$share/kubelet.log" "$dir/"
+start_control_plane
+start_sidecars
+start_worker
+
+step "ext4 grows and gets a limit while its pod runs; XFS; raw block"
+for object in data slow database; do example $object | apply; done
+example data | sed 's/name: data/name: xfs/; s/Name: sp/Name: database/; s/WriteOnce/WriteOncePod/' | apply
+{ example data | sed 's/name: data/name: raw/'; echo '  volumeMode: Block'; } | apply
+for claim in data xfs raw; do await pvc/$claim .status.phase Bound; done
+start_pod first data 'echo one >/v/file; until [ $(stat -fc %b /v) -gt 400000 ]; do sleep 3; done'
+start_pod xfs xfs 'grep "/v xfs" /proc/mounts'
+start_pod raw raw 'echo hello | dd of=/dev/v conv=fsync' 'volumeDevices: [{name: v, devicePath: /dev/v}]'
+await pod/first .status.phase Running
+kubectl patch pvc data -p '{"spec": {"volumeAttributesClassName": "slow", "resources": {"requests": {"storage": "2Gi"}}}}'
+await pvc/data .status.currentVolumeAttributesClassName slow
+finish_pods xfs raw first
+await_detached
+volume=$(volume_of data)
+sp-vcctl take "$volume"
+
+step "a snapshot, restored into a larger claim; a clone"
+for object in monday restored; do example $object | apply; done
+{ example data | sed 's/name: data/name: clone/; s/1Gi/2Gi/; s/ReadWriteOnce/ReadOnlyMany/'; echo '  dataSource: {kind: PersistentVolumeClaim, name: data}'; } | apply
+for claim in restored clone; do await pvc/$claim .status.phase Bound; done
+start_pod restored restored 'grep one /v/file; [ $(stat -fc %b /v) -gt 700000 ]'
+start_pod clone clone 'grep one /v/file; ! touch /v/file'
+finish_pods restored clone
+
+step "a deleted claim returns from its recovery point"
+kubectl delete --timeout 120s volumesnapshot/monday pvc/data
+kubectl wait --timeout 120s --for delete "pv/${volume#k8s-}"
+sp-vcctl revert "$volume" latest --yes
+example rescued | sed "s/VOLUME/$volume/" | apply
+await pvc/rescued .status.phase Bound
+start_pod rescued rescued 'grep one /v/file'
+finish_pods rescued
+
+step "the worker dies with a running pod"
+start_pod last rescued 'sleep 1000'
+await pod/last .status.phase Running
+rm "$share/settings"
+kubectl wait --timeout 300s node/worker1 --for condition=Ready=Unknown
+kubectl taint node worker1 node.kubernetes.io/out-of-service=nodeshutdown:NoExecute
+await_detached
+sp-attach "$volume"
+if grep -i forbidden "$dir"/csi-*.log; then fail "a sidecar lacks a right"; fi
+step passed

@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# The worker of kubernetes.sh: a host without a token, with containerd and kubelet. It runs only in the emulated machine, because kubelet changes settings
+# of the kernel. It loses its power when the file /share/settings goes.
+# shellcheck disable=SC1091,SC2154 # the settings
+set -euo pipefail
+. /share/settings
+export SP_CONFIG=/share/sp.toml
+
+for forwarded in 6443 "$port" $((port + 11)); do
+  socat "TCP-LISTEN:$forwarded,bind=127.0.0.1,fork,nodelay" "TCP:10.0.2.2:$forwarded,nodelay" &
+done
+mountpoint -q /sys/fs/cgroup || mount -t cgroup2 cgroup2 /sys/fs/cgroup
+mount -t tmpfs tmpfs /var/lib
+mount --make-rshared /
+sp-host join - </share/ticket
+sp-block &
+sp-csi &
+
+# The only image, which is also that of the sandbox.
+mkdir /tmp/image
+cd /tmp/image
+tar -cf layer.tar -C /bin busybox
+echo '{"architecture": "amd64", "os": "linux", "config": {"Entrypoint": ["/busybox", "sleep", "10000"]},
+  "rootfs": {"type": "layers", "diff_ids": ["sha256:'"$(sha256sum layer.tar | cut -c1-64)"'"]}}' >config.json
+echo '[{"Config": "config.json", "RepoTags": ["localhost/busybox:1"], "Layers": ["layer.tar"]}]' >manifest.json
+cat >/tmp/containerd.toml <<'END'
+version = 2
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "localhost/busybox:1"
+disable_apparmor = true
+END
+containerd --config /tmp/containerd.toml --log-level error &
+until [ -S /run/containerd/containerd.sock ]; do sleep 1; done
+tar -c -- * | ctr --namespace k8s.io images import -
+
+cat >/tmp/kubelet.yaml <<'END'
+apiVersion: kubelet.config.k8s.io/v1beta1
+kind: KubeletConfiguration
+enableServer: false
+healthzPort: 0
+makeIPTablesUtilChains: false
+localStorageCapacityIsolation: false
+resolvConf: ""
+syncFrequency: 10s
+END
+kubelet --config /tmp/kubelet.yaml --kubeconfig /share/admin.conf --hostname-override worker1 --node-ip 10.0.2.15 >/share/kubelet.log 2>&1 &
+while [ -e /share/settings ] && kill -0 $!; do sleep 2; done
+busybox poweroff -nf
