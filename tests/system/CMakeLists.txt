@@ -4,7 +4,7 @@ target_link_libraries(attach_tool PRIVATE sp_attach)
 
 # sp_system(NAME SCRIPT argument...): each has ports of its own, as several run at the same time; all below 28800, which the cluster of upgrade_test.sh has, and
 # so below 32768, where those of clients begin.
-set(port 4800)
+set(port 4460)
 function(sp_system name script)
   sp_require_files(sp_system ${CMAKE_CURRENT_SOURCE_DIR} ${script}.sh)
   set_property(DIRECTORY APPEND PROPERTY SP_SCRIPTS ${script}.sh)
@@ -91,6 +91,11 @@ sp_system(reactors reactors_test)
 set_tests_properties(system_reactors PROPERTIES SKIP_RETURN_CODE 77)
 add_executable(without_io_uring without_io_uring.cc)
 target_include_directories(without_io_uring PRIVATE ..)
+add_executable(csi_tool csi_tool.cc)
+target_compile_options(csi_tool PRIVATE -O0)
+target_include_directories(csi_tool PRIVATE ${CMAKE_SOURCE_DIR}/lib)
+target_link_libraries(csi_tool PRIVATE sp_csi_messages)
+sp_system(csi csi_test)
 sp_system(basics basics_test)
 set_property(TEST system_basics APPEND PROPERTY LABELS quick)
 

@@ -18,6 +18,7 @@ enum Need : uint32_t {
   ssh_key = 1 << 5,
   series_password = 1 << 6,
   rclone_config = 1 << 7,
+  csi_token = 1 << 8,
 };
 
 struct UserNeeds {
@@ -29,6 +30,7 @@ struct UserNeeds {
 constexpr UserNeeds known_users[] = {
     {"sp-backup", cluster_key | api_token | rclone_config},
     {"sp-beacon", cluster_key},
+    {"sp-csi", csi_token},
     {"sp-direct", cluster_key},
     {"sp-mgmt", cluster_key | accepted_tokens | certificate | series_password},
     {"sp-proxy", 0},
@@ -76,6 +78,7 @@ std::vector<Rule> rules_of(const cli::Config& config, const cli::NodeConfig* nod
     allow(api_token, config.token_file, Rule::Kind::token);
     allow(accepted_tokens, config.token_file);
     if (!config.token_file.empty()) allow(accepted_tokens, config.token_file + ".second");
+    allow(csi_token, beside(config.path, "token.sp-csi"));
     allow(certificate, config.cert_file);
     allow(certificate, config.cert_key_file);
     allow(series_password, beside(real_path, "series.password"));
