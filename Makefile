@@ -8,7 +8,7 @@ TIME ?= 600
 Q := $(if $(V),,@)
 # $(COMPILE) FOLDER [TARGET...]
 COMPILE := JOBS=$(JOBS) V=$(V) tests/style/compile.sh
-DEPS := $(addprefix deps-,build demo csi deb deb-portable rpm watch format tidy test test-all html)
+DEPS := $(addprefix deps-,build demo programs csi deb deb-portable rpm watch format tidy test test-all html)
 # Packages, installations and benchmarks have a build of their own, in which everything is fully optimised.
 RELEASE := $(BUILD)-release$(if $(PGO),-pgo)
 RUN_TESTS := JOBS=$(JOBS) tests/run.sh
@@ -63,11 +63,11 @@ build: configure
 	@echo "building into $(BUILD)/ ..."
 	$(Q)$(COMPILE) $(BUILD)
 
-programs: configure
+programs: deps-programs configure
 	@echo "building the programs into $(BUILD)/ ..."
 	$(Q)$(COMPILE) $(BUILD) programs
 
-release: deps-build
+release: deps-programs
 	$(Q)test -f $(RELEASE)/build.ninja || cmake -S . -B $(RELEASE) -G Ninja -DCMAKE_BUILD_TYPE=Release -DSP_OPTIMISE_ALL=ON >/dev/null
 	$(if $(PGO),$(Q)packaging/pgo.sh $(RELEASE))
 	@echo "building the fully optimised programs into $(RELEASE)/ ..."

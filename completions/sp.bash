@@ -7,6 +7,16 @@ _sp_options() { # command, verb: its options, one a line
     "sp-audit ") printf '%s\n' '--call=NAME' '--config=PATH' '--dir=DIR' --exact '--format=table|tsv|json' --help --json '--limit=N' --no-header '--node=N' --raw --refused --show-config '--since=TIME' '--tenant=NAME' '--timeout=DURATION' '--token=NAME' '--until=TIME' --version '--volume=NAME' ;;
     "sp-audit list") printf '%s\n' --help ;;
     "sp-audit verify") printf '%s\n' '--expect=HASH' --help ;;
+    "sp-backup ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' '--rclone-config=PATH' --show-config '--timeout=DURATION' --version ;;
+    "sp-backup store") printf '%s\n' --dry-run --help --yes ;;
+    "sp-backup run") printf '%s\n' --dry-run --full --help --if-active --now ;;
+    "sp-backup status") printf '%s\n' --help ;;
+    "sp-backup verify") printf '%s\n' --accept-loss --help --if-active --own ;;
+    "sp-backup prune") printf '%s\n' --dry-run --help --if-active --yes ;;
+    "sp-backup delete") printf '%s\n' --dry-run --help --yes ;;
+    "sp-backup list") printf '%s\n' --help ;;
+    "sp-backup fetch") printf '%s\n' '--cluster=ID' --dry-run --full --help '--template=NAME' ;;
+    "sp-backup extract") printf '%s\n' '--cluster=ID' --help ;;
     "sp-balance ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-balance plan") printf '%s\n' --help ;;
     "sp-balance apply") printf '%s\n' --help --wait ;;
@@ -297,6 +307,7 @@ _sp_options() { # command, verb: its options, one a line
 _sp_verbs() { # command: its verbs
   case "$1" in
     sp-audit) echo list verify ;;
+    sp-backup) echo store run status verify prune delete list fetch extract ;;
     sp-balance) echo plan apply cancel status ;;
     sp-cert) echo list trust authorities scraper ;;
     sp-check) echo cluster node disk care sites monitor ;;
@@ -348,6 +359,7 @@ _sp_names() { # command, verb
     sp-volume | sp-bench) sp-volume list --format=tsv --no-header --timeout 500ms ;;
     sp-snap) sp-snap list --format=tsv --no-header --timeout 500ms ;;
     sp-replicate) if [ "$2" = site ]; then printf '%s\n' list show set remove; fi; sp-replicate site list --format=tsv --no-header --timeout 500ms ;;
+    sp-backup) if [ "$2" = store ]; then printf '%s\n' list show set remove; fi; sp-backup store list --format=tsv --no-header --timeout 500ms ;;
     sp-vcctl) if [ "$2" = config ]; then printf '%s\n' show edit check set; else sp-vcctl status --format=tsv --no-header --timeout 500ms; fi ;;
     sp-dr) sp-dr list --format=tsv --no-header --timeout 500ms ;;
     sp-target) case $2 in groups | portals | hosts | exports) sp-target "$2" --format=tsv --no-header --timeout 500ms ;; esac ;;
@@ -445,4 +457,4 @@ _sp_front() { # sp, the part of the word that readline replaces, the word before
 }
 
 complete -F _sp_front sp
-complete -F _sp_complete sp-api-proxy sp-attach sp-audit sp-balance sp-beacon sp-bench sp-block sp-cert sp-check sp-compare sp-csi sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-encrypt sp-grant sp-host sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-security sp-serve sp-setup-plan sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-system sp-target sp-template sp-tenant sp-token sp-top sp-usage sp-vcctl sp-volume
+complete -F _sp_complete sp-api-proxy sp-attach sp-audit sp-backup sp-balance sp-beacon sp-bench sp-block sp-cert sp-check sp-compare sp-csi sp-disk sp-disk-check sp-disk-init sp-disk-read sp-disk-scan sp-dr sp-drive sp-encrypt sp-grant sp-host sp-iscsi sp-kv sp-mgmt sp-nfs sp-node sp-nvmf sp-placement sp-plan sp-replicate sp-scrub sp-security sp-serve sp-setup-plan sp-share sp-sim sp-snap sp-stat sp-state sp-status sp-system sp-target sp-template sp-tenant sp-token sp-top sp-usage sp-vcctl sp-volume

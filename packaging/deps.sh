@@ -16,6 +16,8 @@ libraries=(
   libgoogle-perftools-dev robin-map-dev libtomlplusplus-dev libcpp-httplib-dev nlohmann-json3-dev
 )
 test_libraries=(doctest-dev libiscsi-dev)
+# For sp-backup, which `make demo` does not build.
+backup=(libzstd-dev)
 # For sp-csi, which `make` and `make demo` do not build.
 csi=(libgrpc++-dev libprotobuf-dev protobuf-compiler)
 build=(g++ "${tools[@]}" "${libraries[@]}")
@@ -25,11 +27,11 @@ cross_arm64=(mmdebstrap debian-archive-keyring g++-aarch64-linux-gnu qemu-user p
 demo=(e2fsprogs mount util-linux mandoc libnbd-bin)
 # examples/local-cluster.sh watch
 watch=(victoria-metrics prometheus-alertmanager python3-aiosmtpd libjs-dygraphs jq curl)
-deb=(dpkg-dev "${csi[@]}")
+deb=(dpkg-dev "${backup[@]}" "${csi[@]}")
 portable=("${deb[@]}" patchelf)
 rpm=("${portable[@]}" rpm confget libjs-dygraphs)
 format=(git clang-format)
-tidy=(git clang clang-tidy shellcheck mandoc eslint flake8 mypy "${csi[@]}" "${test_libraries[@]}")
+tidy=(git clang clang-tidy shellcheck mandoc eslint flake8 mypy "${backup[@]}" "${csi[@]}" "${test_libraries[@]}")
 test=(
   doctest-dev git bats bats-assert bats-support bats-file jq curl procps fdisk acl confget shellcheck zstd iproute2 systemd openssh-client
   "${demo[@]}" "${deb[@]}"
@@ -40,7 +42,7 @@ test_all=(
   faketime strace tcpdump
   openssh-server
   fio qemu-utils sqlite3 psmisc nftables
-  keepalived
+  keepalived rclone
   libiscsi-bin libmonitoring-plugin-perl
   bird2 qemu-block-extra
   nfs-ganesha nfs-ganesha-vfs xfsprogs
@@ -61,6 +63,7 @@ fi
 case $group in
   build) packages=("${build[@]}") ;;
   demo) packages=("${build[@]}" "${demo[@]}") ;;
+  programs) packages=("${build[@]}" "${backup[@]}") ;;
   csi) packages=("${build[@]}" "${csi[@]}") ;;
   deb) packages=("${build[@]}" "${deb[@]}") ;;
   deb-portable) packages=("${build[@]}" "${portable[@]}") ;;
@@ -71,12 +74,12 @@ case $group in
   test) packages=("${build[@]}" "${test[@]}") ;;
   test-all) packages=("${build[@]}" "${test_all[@]}") ;;
   html) packages=(mandoc) ;;
-  libraries) packages=("${libraries[@]}" "${test_libraries[@]}" "${csi[@]}") ;;
+  libraries) packages=("${libraries[@]}" "${test_libraries[@]}" "${backup[@]}" "${csi[@]}") ;;
   none) packages=() ;;
   debian13) packages=("${debian13[@]}") ;;
   cross-arm64) packages=("${cross_arm64[@]}") ;;
   all) packages=("${build[@]}" "${test_all[@]}" "${tidy[@]}" "${format[@]}") ;;
-  *) echo "deps.sh: there is no group '$group': choose build, demo, csi, deb, deb-portable, rpm, watch, format, tidy, test, test-all, html, none, libraries, debian13, cross-arm64 or all" >&2; exit 2 ;;
+  *) echo "deps.sh: there is no group '$group': choose build, demo, programs, csi, deb, deb-portable, rpm, watch, format, tidy, test, test-all, html, none, libraries, debian13, cross-arm64 or all" >&2; exit 2 ;;
 esac
 mapfile -t packages < <(printf '%s\n' "${packages[@]}" "$@" | sort -u)
 if [ -n "$only_list" ]; then
@@ -100,7 +103,7 @@ declare -A proof=(
   [libfmt-dev]=fmt/format.h [libisal-dev]=isa-l/crc64.h [liburing-dev]=liburing.h [libblkid-dev]=blkid/blkid.h [libfdisk-dev]=libfdisk/libfdisk.h
   [libnvme-dev]=libnvme.h [libsqlite3-dev]=sqlite3.h [libssl-dev]=openssl/ssl.h [libcli11-dev]=CLI/CLI.hpp [robin-map-dev]=tsl/robin_map.h
   [libgoogle-perftools-dev]=gperftools/malloc_extension.h [libtomlplusplus-dev]=toml++/toml.h [libcpp-httplib-dev]=httplib.h
-  [nlohmann-json3-dev]=nlohmann/json.hpp [doctest-dev]=doctest/doctest.h
+  [nlohmann-json3-dev]=nlohmann/json.hpp [doctest-dev]=doctest/doctest.h [libzstd-dev]=zstd.h
   [libgrpc++-dev]=grpcpp/server.h [libprotobuf-dev]=google/protobuf/message.h [protobuf-compiler]=protoc
   [g++]=${CXX:-c++} [ninja-build]=ninja [e2fsprogs]=mke2fs [util-linux]=setsid [libnbd-bin]=nbdcopy [procps]=pgrep [acl]=setfacl [dpkg-dev]=dpkg-shlibdeps
   [iproute2]=ip [systemd]=systemd-analyze [openssh-client]=ssh-keygen
