@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$dir"
 real=$(command -v rclone) || fail "rclone is missing"
 mkdir bin bucket plain
-kind=alias
+kind='alias'
 [ -z "${BUCKET:-}" ] || kind=crypt
 printf '[safe]\ntype = %s\nremote = %s\npassword = %s\n' $kind "${BUCKET:-$dir/bucket}" "$(rclone obscure secret)" |
   cat - "${REMOTES:-/dev/null}" | install -m 600 /dev/stdin rclone.conf
@@ -80,7 +80,7 @@ echo "setting up, by the manual"
 new_cluster
 head -c 3M /dev/urandom >root
 head -c 2M /dev/urandom >data
-head -c 48M /dev/urandom >noise
+head -c 60M /dev/urandom >noise
 truncate -s 64M root
 truncate -s 1M small
 sp-tenant create acme >/dev/null
@@ -108,10 +108,10 @@ same $step 4 "the changes for one point, plus one"
 extracts vault small small
 
 echo "a large upload continues after its last complete part"
-change root 'write -s noise 8M 48M' 'write -z 1M 1M'
+change root 'write -s noise 4M 60M' 'write -z 1M 1M'
 take vmid=17
 is_killed_at 3 run vault vmid=17 || fail "the upload has too few parts"
-sp-backup run --json | jq -e '.[0] | .kind == "resumed" and .bytes < 40e6' >/dev/null
+sp-backup run --json | jq -e '.[0] | .kind == "resumed" and .bytes < 50e6' >/dev/null
 extracts vault vmid=17 root data
 
 echo "the format can be read by hand"
@@ -132,7 +132,7 @@ for size in 1M 3M; do
 done
 
 echo "a missing, cut or changed object"
-part=$(cd plain && find -- * -name '*.zst' -size +2500k -size -4000k)
+part=$(cd plain && find -- * -path '*/full_*.zst' -size +2500k -size -4000k)
 cp "plain/$part" part
 for damage in 'rm "$0"' 'truncate -s 1M "$0"' 'echo other bytes | dd of="$0" bs=1 seek=9999 conv=notrunc status=none'; do
   cp part "plain/$part"
@@ -195,7 +195,7 @@ timeout 300 "$real" --config rclone.conf --cache-dir cache serve sftp safe: --ad
   --key "$(ssh-keygen -q -t ed25519 -N '' -f host_key && echo host_key)" --dir-cache-time 0 2>sftp.log &
 server=$!
 leave() { kill $server; }
-wait_for 'grep -q listening sftp.log'
+wait_for 'grep -qs listening sftp.log'
 echo "user = $(id -un)" >>other.conf
 change data 'write -P 9 0 4k'
 same "$(upload vmid=17 --rclone-config other.conf)" increment "the upload over SFTP"
