@@ -26,7 +26,7 @@ using stores::Objects;
 
 constexpr int config_descriptor = 3, pipe_bytes = 1 << 20;
 constexpr int exit_no_directory = 3, exit_no_file = 4;  // of rclone
-constexpr size_t listing_bytes_max = 256U << 20;
+constexpr size_t listing_bytes_max = 256U << 20, buffer_step_bytes = 20U << 20;
 
 struct Call {
   Names words;
@@ -178,7 +178,8 @@ class Rclone final : public stores::ObjectStore {
   Task<Result<std::string>> get(std::string folder, Names names, size_t bytes_max) override {
     Call call = on_files("cat", folder, names);
     call.output_bytes_max = bytes_max;
-    call.output.reserve(bytes_max);
+    // Parts differ a little in size. With equal buffers, each can use the memory of an earlier one.
+    call.output.reserve((bytes_max / buffer_step_bytes + 1) * buffer_step_bytes);
     return run(std::move(call));
   }
 
