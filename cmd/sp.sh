@@ -53,6 +53,7 @@ Security:
 
 Backup and disaster recovery:
   vcctl       Create recovery points of virtual machines by policy.
+  backup      Back up recovery points to S3, SFTP or a directory.
   replicate   Send recovery points and backups to other sites.
   dr          Plan, test and run a failover to another site.
 
