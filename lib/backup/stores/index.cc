@@ -11,6 +11,16 @@ namespace sp::stores {
 
 using Depth = ObjectStore::Depth;
 
+namespace {
+
+// The listing keeps the order if the clock is wrong, and the clock if the listing is incomplete.
+uint64_t next_serial(uint64_t& last, int64_t now_s) {
+  last = std::max(last + 1, static_cast<uint64_t>(now_s));
+  return last;
+}
+
+}  // namespace
+
 Task<Status> check_marker(ObjectStore& store) {
   SP_AWAIT(const Objects top, store.list("", Depth::one_level));
   if (std::ranges::count(top, marker_name, &Object::name) != 0) co_return {};
@@ -159,7 +169,7 @@ Task<Status> Index::restore_copy(IndexEntry entry, Copy copy) {
 }
 
 Task<Status> Index::add_point(PointName name, PointFile file) {
-  file.serial = name.serial = ++serial_last_;
+  file.serial = name.serial = next_serial(serial_last_, file.stored_s);
   const std::string text = encode_point_file(std::move(file));
   SP_CO_CHECK(decode_point_file(text));  // a restore would refuse it
   name.id = short_hash(text);
@@ -171,7 +181,7 @@ Task<Status> Index::add_point(PointName name, PointFile file) {
 }
 
 Task<Status> Index::add_note(std::string id, NoteName::Kind kind, int64_t time_s) {
-  const NoteName note{++serial_last_, id, kind, time_s};
+  const NoteName note{next_serial(serial_last_, time_s), id, kind, time_s};
   SP_AWAIT_CHECK(store_->put(points_folder(cluster_) + note.to_text(), "\n"));
   notes_.emplace(id, note);
   co_return {};

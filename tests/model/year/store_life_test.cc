@@ -219,6 +219,16 @@ TEST_CASE("a run that finds the points of a store gone raises an alarm, and thei
   CHECK_NE(shop.alarms().find("(lost)"), std::string::npos);
 }
 
+TEST_CASE("a point that is uploaded after an empty listing is the newest in the store") {
+  Shop shop;
+  shop.add_chain(3);
+  shop.backups.store.faults.lists_no_points = true;
+  shop.add_chain(1);
+  shop.backups.store.faults = {};
+  CHECK(shop.backups.listed().back().is_full);
+  CHECK_EQ(shop.left_after_prune(), 1);
+}
+
 TEST_CASE("the damaged backup of a deleted machine goes to the store again") {
   Shop shop;
   shop.add_chain(1);
