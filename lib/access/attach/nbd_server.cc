@@ -24,6 +24,11 @@ std::vector<io::Address> NbdServer::addresses() const {
   return all;
 }
 
+void NbdServer::set_paused(bool is_paused) {
+  is_paused_ = is_paused;
+  for (auto& socket : std::exchange(waiting_, {})) accept(std::move(socket));
+}
+
 Status NbdServer::add_export(NbdExport exported) {
   SP_ASSERT(exported.device != nullptr);
   if (exported.name.empty() || exported.name.size() > limits::name_bytes_max)
@@ -73,11 +78,12 @@ NbdServer::Export* NbdServer::find_export(const std::string& name) {
 }
 
 void NbdServer::accept(std::unique_ptr<io::Socket> socket) {
-  if (connections_.size() >= limits::nbd_connections_max) {
+  if (connections_.size() + waiting_.size() >= limits::nbd_connections_max) {
     host_.log.warning("NBD connection refused: too many are open",
                       {{"peer", socket->peer().text()}, {"limit", limits::nbd_connections_max}});
     return;
   }
+  if (is_paused_) return waiting_.push_back(std::move(socket));
   connections_.push_back(std::make_unique<NbdConnection>(*this, host_, std::move(socket)));
   connections_.back()->start();
 }

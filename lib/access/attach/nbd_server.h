@@ -40,6 +40,8 @@ class NbdServer {
   // May be called several times. Code::exists when the address is taken.
   Status listen(const io::Address& address);
   std::vector<io::Address> addresses() const;
+  // While paused, new clients wait for the greeting, instead of hearing that an export is unknown.
+  void set_paused(bool is_paused);
 
   // Code::exists, or Code::invalid for a name that does not fit. A new size of the device is seen
   // by the next request; clients learn of it when they connect again, as the protocol has it.
@@ -82,7 +84,9 @@ class NbdServer {
   std::vector<std::unique_ptr<io::Listener>> listeners_;
   std::map<std::string, std::unique_ptr<Export>> exports_;
   std::vector<std::unique_ptr<NbdConnection>> connections_;
+  std::vector<std::unique_ptr<io::Socket>> waiting_;
   Callback<void(const std::string&)> closed_;
+  bool is_paused_ = false;
   bool sweep_posted_ = false;
 };
 

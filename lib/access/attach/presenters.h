@@ -67,7 +67,15 @@ class NbdPresenter : public Presenter {
  public:
   NbdPresenter(io::Host& host, std::string socket_path)
       : host_(host), server_(host), socket_path_(std::move(socket_path)) {}
-  Status listen() { return server_.listen({socket_path_, 0}); }
+  // Clients can connect at once. They are served when the volumes are presented.
+  Status listen() {
+    server_.set_paused(true);
+    return server_.listen({socket_path_, 0});
+  }
+  void settled(const std::set<VolumeId>& /*attached*/,
+               const std::optional<std::set<ClusterId>>& /*only_of*/) override {
+    server_.set_paused(false);
+  }
   std::function<void()> on_taken;  // after a volume was withdrawn by force
   void present(const Item& item, std::unique_ptr<client::BlockDevice> device,
                Presented done) override;

@@ -1,5 +1,6 @@
 #include <doctest/doctest.h>
 
+#include "access/attach/presenters.h"
 #include "nbd_client.h"
 
 using namespace sp;
@@ -165,4 +166,19 @@ TEST_CASE("an export's name must be new and fit") {
   CHECK(stage.server->add_export({"", "", false, stage.device.get()}).error().code() ==
         Code::invalid);
   CHECK(stage.server->listen({"10.0.0.1", 10809}).error().code() == Code::exists);
+}
+
+TEST_CASE("a client that connects before the volume is presented waits for it") {
+  NbdStage stage;
+  NbdPresenter presenter(stage.host.host(), "/run/nbd");
+  REQUIRE(presenter.listen().ok());
+  NbdClient client(stage.world, stage.host.host(), {"/run/nbd", 0});
+  stage.world.run_for(1s);
+  CHECK(client.waiting() == 0);
+  presenter.present({.volume = 1, .name = "late"},
+                    std::make_unique<client::MemoryDevice>(stage.host.host(), 4096),
+                    [](const Result<std::string>& path) { CHECK(path.ok()); });
+  presenter.settled({1}, std::nullopt);
+  client.go("");
+  CHECK(client.size_bytes == 4096);
 }
