@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "api/calls/lists.h"
 #include "backup/stream/catalogue.h"
 #include "platform/base/planted.h"
@@ -68,36 +70,45 @@ Task<Status> Quota::take_bytes(Stream& stream, std::string template_name, uint64
   while (true) {
     SP_AWAIT_CHECK(await_recent_count());
     const Status booked = book(template_name, bytes);
-    const map::Volume* const refused = booked.ok() ? nullptr : refused_to_drop(stream);
+    if (booked.ok()) co_return booked;
+    if (std::ranges::any_of(dropped_, [this](VolumeId id) { return home_.row(id) == nullptr; })) {
+      counted_at_.reset();
+      continue;
+    }
+    const map::Volume* const refused = refused_to_drop(stream);
     if (refused == nullptr) co_return booked;
     const VolumeId id = refused->id;
+    dropped_.insert(id);
     SP_AWAIT_DONE(io::best_effort(home_.remove_volume(id)));
     if (home_.row(id) != nullptr) co_return booked;
-    counted_at_.reset();
   }
 }
 
 // The one that has come furthest. Two whole copies that cannot fit would take turns without end. So
 // a whole copy takes the place only of one that has come further than its own size, or is old.
+// A stream that is complete, and waits for the rest of its point, goes last: it has come as far as
+// its volume is large, however little it has brought.
 const map::Volume* Quota::refused_to_drop(const Stream& stream) {
   const replicate::Head& head = stream.head;
   if (SP_PLANTED_BUG(sites_keeps_refused_stream)) return nullptr;
   const map::Volume* found = nullptr;
-  uint64_t furthest = 1;
+  std::pair<bool, uint64_t> furthest;  // whether it is incomplete, and its offset
   const std::string mark = no_room_tag;
   for (const auto& [id, row] : home_.map().volumes) {
     if (!row.tags.contains(mark) || api::tag_of(row, api::site_tag::from) != site_.name ||
         !is_landing(row) || home_.row(id) == nullptr || home_.holds(id))
       continue;
     const auto token = replicate::Token::parse(api::tag_of(row, replicate::token_tag));
-    if (!token.ok() || token->snapshot == head.snapshot || token->offset < furthest ||
+    if (!token.ok() || token->snapshot == head.snapshot || token->offset == 0 ||
         stream.companions.contains(token->snapshot))
       continue;
+    const std::pair progress(token->offset < row.size_bytes, token->offset);
+    if (progress < furthest) continue;
     if (head.base.empty() && token->offset < head.size_bytes &&
         home_.now_s() - row.created_ms / 1000 < refused_kept_s)
       continue;
     found = &row;
-    furthest = token->offset;
+    furthest = progress;
   }
   return found;
 }
@@ -115,6 +126,7 @@ Task<> Quota::note_refusal(Stream stream) {
 }
 
 Task<Status> Quota::count_bytes() {
+  std::erase_if(dropped_, [this](VolumeId id) { return home_.row(id) == nullptr; });
   SP_AWAIT(const auto templates, home_.client().call(api::VolumeTemplatesStatus()));
   for (const api::TemplateSpace& row : templates) {
     const int64_t left = row.stored.free_bytes - row.stored.capacity_bytes / 10;

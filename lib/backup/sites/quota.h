@@ -42,6 +42,7 @@ class Quota {
   uint64_t used_bytes_ = 0;
   std::map<std::string, uint64_t> free_bytes_;  // by template
   std::optional<io::Instant> counted_at_;
+  std::set<VolumeId> dropped_;             // or being dropped; the last count includes their bytes
   std::vector<Resolver<Status>> waiting_;  // for the count
   io::TaskGroup counting_;
 };

@@ -33,6 +33,31 @@ TEST_CASE("a revert saves what was written since an earlier revert was interrupt
   CHECK(sites.berlin.look()->estate.series("vmid=1")->size() == 1);
 }
 
+TEST_CASE("a stream takes the room of a volume that cannot fit, and not of a complete small one") {
+  TwoSites sites("vmid=1");
+  const std::string section = sites.rome.read(api::sites_bucket)->value("berlin");
+  const auto send_with_room = [&](const std::string& entity, int64_t blocks) {
+    const int64_t used = (*sites.rome.cluster.get("SpSitesSpace"))["berlin"].integer_or_zero();
+    const std::string room = std::to_string(used + blocks * limits::block_bytes);
+    sites.store(sites.rome, api::sites_bucket, {{"berlin", section + "room = " + room}});
+    return (*sites.berlin.dial(sites.rome))->send({.entities = {entity}}).status();
+  };
+  sites.create(sites.berlin, "db", of_machine);
+  sites.send_points(sites.berlin);
+  sites.write(sites.berlin, "db", 2);
+  for (const char* const disk : {"root", "data"}) sites.create(sites.berlin, disk, R"("vmid":"2")");
+  sites.create(sites.berlin, "huge");
+  for (uint32_t block = 0; block < 200; block += 2)
+    sites.berlin.cluster.write(sites.berlin.cluster.map().find_volume("huge")->id, block, {1});
+  sites.pass(std::chrono::hours(1));
+  sites.take_points(sites.berlin);
+  REQUIRE(fails_with(send_with_room("huge", 50), "no room"));
+  REQUIRE(fails_with(send_with_room("vmid=2", 1), "no room"));
+  REQUIRE_EQ(trouble(send_with_room("vmid=1", 0)), "");
+  // Its first disk is still there.
+  CHECK_EQ(trouble(send_with_room("vmid=2", 1)), "");
+}
+
 TEST_CASE("a revert is refused while two volumes are known as the same one") {
   TwoSites sites("vmid=1");
   sites.create(sites.berlin, "db", of_machine);
