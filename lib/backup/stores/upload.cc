@@ -43,8 +43,6 @@ void build_on(Upload& upload, sites::Home& home, const care::Point& parent, Poin
     const map::Volume* const base = home.row(static_cast<VolumeId>(before->serial));
     const map::Volume* const snapshot = home.row(upload.parcels[i].snapshot);
     if (base == nullptr || snapshot == nullptr || !sites::can_compare(*snapshot, *base)) continue;
-    // After the loss of newer copies, the base here can differ from the base in the store.
-    if (!sites::check_not_outdated(home, {{base->id}}).ok()) continue;
     upload.parcels[i].base = base->id;
     chain.snapshots[i].base = api::identity_of(home.map(), *base);
     has_base = true;

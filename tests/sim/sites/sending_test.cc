@@ -209,8 +209,8 @@ TEST_CASE("a backup that the sender cannot read does not keep a later one from b
   CHECK_EQ(report.outcomes.back().bytes, 100 * block);
 }
 
-TEST_CASE("a point of which only an outdated copy is left is not sent") {
-  Rig rig;
+// The volume "a" has copies on the disks 2 and 3. That on disk 3 misses the last write.
+void outdate_a_copy(Rig& rig) {
   REQUIRE(rig.call("PlacementGroupUpdate/frail", R"({"addDisks":[2,3]})").ok());
   REQUIRE(rig.call("VolumeTemplateCreate",
                    R"({"name":"frail","placeAll":"frail","replication":2,"minCopies":1})")
@@ -221,11 +221,36 @@ TEST_CASE("a point of which only an outdated copy is left is not sent") {
   rig.cluster.end_server(rig.cluster.node(3), io::SimHost::Death::process);
   rig.cluster.world.run_for(3s);
   rig.write("a", 0, 100, 2);
-  const std::string outdated = rig.take("vm=1", {"a"});
+}
+
+void leave_only_the_outdated_copy(Rig& rig) {
   rig.cluster.end_server(rig.cluster.node(2), io::SimHost::Death::process);
   rig.cluster.world.run_for(3s);
   rig.cluster.start_server(rig.cluster.node(3));
   rig.cluster.world.run_for(3s);
+}
+
+TEST_CASE("a difference from an outdated base has all blocks of the kept copy") {
+  Rig rig;
+  outdate_a_copy(rig);
+  rig.take("vm=1", {"a"});
+  REQUIRE_EQ(sent(rig.run()), "full 100");
+  leave_only_the_outdated_copy(rig);
+  REQUIRE(rig.call("DiskIgnore/2", R"({"keepDisk":3})").ok());
+  rig.cluster.start_server(rig.cluster.node(2));
+  for (const std::string expected : {"difference 100", "difference 10"}) {
+    rig.cluster.world.run_for(3s);
+    rig.write("a", 0, 10, 3);
+    rig.take("vm=1", {"a"});
+    CHECK_EQ(sent(rig.run()), expected);
+  }
+}
+
+TEST_CASE("a point of which only an outdated copy is left is not sent") {
+  Rig rig;
+  outdate_a_copy(rig);
+  const std::string outdated = rig.take("vm=1", {"a"});
+  leave_only_the_outdated_copy(rig);
   bool runs_before = false;
   SUBCASE("the run begins after the loss") {}
   SUBCASE("the run waits for the disk") { runs_before = true; }
