@@ -154,6 +154,19 @@ std::vector<Section> parse_sections(std::string_view text, Faults& faults) {
   return parser.take();
 }
 
+std::optional<Section> parse_only_section(std::string_view text, std::string_view kind,
+                                          std::string_view name, Faults& faults) {
+  std::optional<Section> found;
+  for (Section& section : parse_sections(text, faults)) {
+    if (section.kind == kind && section.name == name)
+      found = std::move(section);
+    else
+      faults.add(section.line, fmt::format("{} is not [{}:{}]", section.title(), kind, name));
+  }
+  if (!found) faults.add(0, fmt::format("there is no section [{}:{}]", kind, name));
+  return found;
+}
+
 std::string text_of(const Section& section) {
   std::string text = section.title() + "\n";
   for (const Entry& entry : section.entries)

@@ -49,6 +49,9 @@ struct Section {
 
 // In the order of the file. A section or key that comes again is a fault, and left out.
 std::vector<Section> parse_sections(std::string_view text, Faults& faults);
+// The section [kind:name]. Any other section is a fault, and so is the lack of this one.
+std::optional<Section> parse_only_section(std::string_view text, std::string_view kind,
+                                          std::string_view name, Faults& faults);
 // What parse_sections() reads back. Values have no control characters and no ';' after a blank.
 std::string text_of(const Section& section);
 

@@ -124,17 +124,9 @@ Result<Site> parse_site(const std::string& name, std::string_view text, std::str
                  fmt::format("{} cannot name a site: up to 64 letters, digits, '_' and '-'",
                              care::in_quotes(name)));
   care::Faults faults;
-  Site site{.name = name};
-  for (care::Section& section : care::parse_sections(text, faults)) {
-    if (section.kind == "site" && section.name == name)
-      site.section = std::move(section);
-    else
-      faults.add(section.line, fmt::format("{} is not [site:{}]", section.title(), name));
-  }
-  if (site.section.kind.empty()) {
-    faults.add(0, fmt::format("there is no section [site:{}]", name));
-    return faults.status(file).error();
-  }
+  auto section = care::parse_only_section(text, "site", name, faults);
+  if (!section) return faults.status(file).error();
+  Site site{.name = name, .section = std::move(*section)};
   care::Keys keys(site.section, faults);
   keys.require("id");
   site.id = keys.text("id").value_or("");

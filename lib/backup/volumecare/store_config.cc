@@ -24,17 +24,9 @@ Result<StoreConfig> parse_store(const std::string& name, std::string_view text,
                  fmt::format("{} cannot name a store: give up to 64 letters, digits, '_' and '-'",
                              in_quotes(name)));
   Faults faults;
-  StoreConfig store{.name = name};
-  for (Section& section : parse_sections(text, faults)) {
-    if (section.kind == "store" && section.name == name)
-      store.section = std::move(section);
-    else
-      faults.add(section.line, fmt::format("{} is not [store:{}]", section.title(), name));
-  }
-  if (store.section.kind.empty()) {
-    faults.add(0, fmt::format("there is no section [store:{}]", name));
-    return faults.status(file).error();
-  }
+  auto section = parse_only_section(text, "store", name, faults);
+  if (!section) return faults.status(file).error();
+  StoreConfig store{.name = name, .section = std::move(*section)};
   Keys keys(store.section, faults);
   keys.require("path");
   store.path = keys.text("path").value_or("/");
