@@ -114,6 +114,36 @@ is_killed_at 3 run vault vmid=17 || fail "the upload has too few parts"
 sp-backup run --json | jq -e '.[0] | .kind == "resumed" and .bytes < 50e6' >/dev/null
 extracts vault vmid=17 root data
 
+echo "objects are flushed, also below a remote"
+printf '[disk]\ntype = local\n[hidden]\ntype = crypt\nremote = disk:%s\npassword = %s\n' "$dir/crypt" "$(rclone obscure x)" >>cluster/rclone.conf
+flushes() { # path of a new store, call, file
+  printf '[store:other]\npath = %s\n' "$1" | strace -f -b execve -qq -y -e "trace=$2" -o flushes.log sp-backup store set other - >/dev/null
+  grep -qF "<$dir/$3>" flushes.log || fail "no $2 of $3"
+}
+flushes "$dir/direct" fsync direct/sp-store-1
+flushes "disk:$dir/local" fsync local/sp-store-1
+flushes hidden:below syncfs crypt
+sp-backup store remove other --yes >/dev/null
+
+echo "a read that is denied is no damage"
+mkdir denying
+printf '#!/bin/sh\ncase "$*" in *" cat "*/data/*) echo AccessDenied >&2; exit 1 ;; esac\nexec %s "$@"\n' "$real" | install /dev/stdin denying/rclone
+PATH=$dir/denying:$PATH refused 7 AccessDenied sp-backup verify vault small
+sp-backup status >/dev/null
+
+echo "a long verify keeps a prune and a new path out, and raises no alarm"
+mkdir waiting
+printf '#!/bin/sh\n: >%s/waits\ntimeout 200 sh -c "while [ -e waits ]; do sleep 0.1; done"\nrm "$0"\nexec %s "$@"\n' "$dir" "$real" | install /dev/stdin waiting/rclone
+PATH=$dir/waiting:$PATH sp-backup verify vault small >/dev/null &
+verifying=$!
+wait_for '[ -e waits ]'
+(cd waiting && refused 4 'another run is at work' sp-backup prune) &
+refused 4 'another run is at work' set_store vault "$dir/direct"
+wait $!
+rm waits
+wait $verifying
+sp-check sites
+
 echo "the format can be read by hand"
 store copy safe: plain
 for file in plain/*/points/*vmid-17*; do

@@ -15,6 +15,7 @@
 #include "platform/base/units.h"
 #include "platform/os/os_linux.h"
 #include "platform/os/program_linux.h"
+#include "tools/backup/remotes.h"
 #include "tools/cli/text_file.h"
 
 namespace sp::backup {
@@ -35,6 +36,7 @@ struct Call {
   std::string output{};
   std::string config{};
   std::filesystem::path changed{};  // a local path that has to be durable afterwards
+  bool has_other_names = false;     // on the disk, because rclone encrypts them
 };
 
 void write_fully(const os::Fd& fd, std::string_view bytes) {
@@ -90,12 +92,14 @@ bool tells_of_damage(const std::string& failure) {
 }
 
 // rclone flushes nothing. After a loss of power, a point could exist without its data.
-Status flush_upwards(std::filesystem::path path) {
-  constexpr int levels = 6;  // from a part up to the store
-  for (int level = 0; level < levels; ++level, path = path.parent_path()) {
+Status flush_upwards(const Call& call) {
+  for (auto path = call.changed; path.has_relative_path(); path = path.parent_path()) {
     const auto fd = os::open_fd(path, O_RDONLY | O_CLOEXEC);
-    if (fd.ok() && fsync(fd->number()) != 0 && errno != EINVAL && errno != EROFS)
+    if (!fd.ok()) continue;
+    const int failed = call.has_other_names ? syncfs(fd->number()) : fsync(fd->number());
+    if (failed != 0 && errno != EINVAL && errno != EROFS)
       return Error(Code::unreachable, os::system_error("flush " + path.string(), errno).message());
+    if (call.has_other_names) break;
   }
   return {};
 }
@@ -137,7 +141,7 @@ Status run_rclone(Call& call) {
                          call.words[0] != "rcat" && call.output.empty();
   const bool was_cut_off = !call.output.empty() && call.output.size() == call.output_bytes_max;
   if (code == 0 || is_absent || was_cut_off)
-    return call.changed.is_absolute() ? flush_upwards(call.changed) : Status();
+    return call.changed.is_absolute() ? flush_upwards(call) : Status();
   std::string why = failure_in(log);
   if (why.empty()) why = os::program_outcome(status).error().message();
   return Error(call.words[0] == "cat" && tells_of_damage(why) ? Code::damaged : Code::unreachable,
@@ -162,7 +166,10 @@ Objects parse_listing(std::string_view text) {
 class Rclone final : public stores::ObjectStore {
  public:
   Rclone(io::RealHost& real, std::string root, std::string config)
-      : root_(std::move(root)), config_(std::move(config)), jobs_(real) {}
+      : root_(std::move(root)),
+        config_(std::move(config)),
+        location_(locate(root_, config_)),
+        jobs_(real) {}
 
   // With the size, rclone fails if its input is cut. Without, it would store what it has got.
   Task<Status> put(std::string path, std::string content) override {
@@ -170,7 +177,7 @@ class Rclone final : public stores::ObjectStore {
     // That would read the file back from the page cache.
     if (root_.starts_with('/')) call.words.emplace_back("--ignore-checksum");
     call.input = std::move(content);
-    call.changed = root_ + path;
+    call.changed = location_.path + path;
     SP_AWAIT_CHECK(run(std::move(call)));
     co_return {};
   }
@@ -196,7 +203,7 @@ class Rclone final : public stores::ObjectStore {
 
   Task<Status> remove(std::string folder, Names names) override {
     Call call = on_files("delete", folder, names);
-    call.changed = root_ + folder;
+    call.changed = location_.path + folder;
     SP_AWAIT_CHECK(run(std::move(call)));
     if (names.front().find('/') != std::string::npos)
       SP_AWAIT_CHECK(run(Call{{"rmdirs", root_ + folder}}));
@@ -211,6 +218,7 @@ class Rclone final : public stores::ObjectStore {
 
   Task<Result<std::string>> run(Call call) {
     call.config = config_;
+    call.has_other_names = location_.has_other_names;
     const auto shared = std::make_shared<Call>(std::move(call));
     SP_AWAIT_CHECK(Task<Status>::from_callback(
         [&](auto resolve) { jobs_.run([shared] { return run_rclone(*shared); }, resolve); }));
@@ -218,6 +226,7 @@ class Rclone final : public stores::ObjectStore {
   }
 
   std::string root_, config_;
+  Location location_;
   os::BlockingJobs jobs_;
 };
 

@@ -97,8 +97,9 @@ Status Session::for_each_store(Needs needs, const Work& work, const std::string&
   Status first;
   for (const care::StoreConfig& store : meant) {
     Status outcome = with_store(store, work);
-    // A run that has the lock records its own outcome. That for one machine says nothing of others.
-    if (!std::exchange(was_locked_out_, false) || verb != "run")
+    // A run or a prune that was locked out comes again soon, but a verify only after a month.
+    // The outcome for one machine says nothing of others.
+    if (!std::exchange(was_locked_out_, false) || verb == "verify")
       station::keep_first(
           remote_, outcome,
           wait(record(store.name, values_.entity.empty() ? std::optional(outcome) : std::nullopt)));

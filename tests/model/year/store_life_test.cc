@@ -288,6 +288,20 @@ TEST_CASE("a store gets one of the hourly points each day, and no request in bet
   CHECK_EQ(shop.backups.listed().size(), 4);
 }
 
+TEST_CASE("a chain in a store goes on behind large full copies, up to twice its age") {
+  for (const int age_days : {31, 61}) {
+    Shop shop;
+    shop.create(shop.berlin, "other", R"("vmid":"8")");
+    for (const std::string name : {"root", "other"})
+      shop.post(shop.berlin, "VolumeUpdate/" + name, fmt::format(R"({{"size":{}}})", 300 * gib));
+    shop.next_point();
+    CHECK_EQ(shop.upload(), "fullfull");
+    shop.next_point(days(age_days));
+    CHECK_EQ(shop.upload().find("increment") != std::string::npos, age_days < 60);
+    CHECK_EQ(trouble(shop.backups.check_restores()), "");
+  }
+}
+
 TEST_CASE("monthly rules keep the full copies of a store, and a reduced policy meets the brake") {
   Shop shop("");
   shop.set_rules("last = 1\nremote.daily = 100\nremote.monthly = 12\n");
