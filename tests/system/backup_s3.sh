@@ -16,7 +16,8 @@ ip link set lo up
 unset "${!AWS_@}" http_proxy HTTP_PROXY
 dir=$(mktemp -d "${TMPDIR:-/tmp}/sp-s3.XXXXXX")
 cat >"$dir/users.json" <<END
-{"identities": [{"name": "test", "credentials": [{"accessKey": "key", "secretKey": "secret"}], "actions": ["Admin", "Read", "Write", "List"]}]}
+{"identities": [{"name": "test", "credentials": [{"accessKey": "key", "secretKey": "secret"}], "actions": ["Admin", "Read", "Write", "List"]},
+  {"name": "writer", "credentials": [{"accessKey": "writer", "secretKey": "secret"}], "actions": ["Read", "Write", "List"]}]}
 END
 cat >"$dir/remotes" <<END
 [s3]
@@ -35,4 +36,8 @@ until rclone -q --config "$dir/remotes" --retries 1 --low-level-retries 1 mkdir 
   sleep 1
 done
 echo 'no_check_bucket = true' >>"$dir/remotes"
-BUCKET=s3:backups REMOTES=$dir/remotes "$root/tests/system/backup_test.sh"
+policy='{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:DeleteObject",
+  "Resource": "arn:aws:s3:::backups/*", "Condition": {"StringEquals": {"aws:username": "writer"}}}]}'
+curl -sS --fail-with-body -X PUT --aws-sigv4 aws:amz:us-east-1:s3 --user key:secret -H 'Content-Type: text/plain' \
+  -H "x-amz-content-sha256: $(printf %s "$policy" | sha256sum | cut -c1-64)" --data-binary "$policy" 'http://127.0.0.1:8333/backups?policy='
+WRITER=writer BUCKET=s3:backups REMOTES=$dir/remotes "$root/tests/system/backup_test.sh"

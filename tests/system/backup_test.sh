@@ -2,6 +2,7 @@
 # backup_test.sh: sp-backup with real rclone. It follows the manual to back up machines, kills uploads and prunes at each step, damages objects, destroys
 # the cluster, and restores into images and into a new cluster.
 # The store is a directory. With BUCKET and REMOTES (a file with sections of rclone.conf) it is there, and encrypted: see backup_s3.sh.
+# WRITER is an access key that may not delete.
 # shellcheck disable=SC1091,SC2154,SC2016 # what one_cluster.sh sets and evaluates
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
@@ -52,7 +53,7 @@ refused() { # exit code, message, command...
   same "$code" "$1" "the exit code of ${*:3}"
   grep -qF -- "$2" said.log || fail "'$2' is missing"
 }
-set_store() { printf '[store:%s]\npath = %s\nmin-delete-delay = 0\n' "$1" "$2" | sp-backup store set "$1" -; }
+set_store() { printf '[store:%s]\npath = %s\nmin-delete-delay = 0\n' "$1" "$2" | sp-backup store set "$1" - "${@:3}"; }
 new_cluster() {
   cluster up --nodes 1 --disks 1 --size 1G >/dev/null
   cp -p rclone.conf cluster/
@@ -137,8 +138,8 @@ printf '#!/bin/sh\n: >%s/waits\ntimeout 200 sh -c "while [ -e waits ]; do sleep 
 PATH=$dir/waiting:$PATH sp-backup verify vault small >/dev/null &
 verifying=$!
 wait_for '[ -e waits ]'
-(cd waiting && refused 4 'another run is at work' sp-backup prune) &
-refused 4 'another run is at work' set_store vault "$dir/direct"
+(cd waiting && refused 4 'another run is at work' sp-backup prune --timeout 20s) &
+refused 4 'another run is at work' set_store vault "$dir/direct" --timeout 20s
 wait $!
 rm waits
 wait $verifying
@@ -190,6 +191,14 @@ printf '[safe]\ntype = sftp\nhost = 127.0.0.1\nport = %s\npass = %s\n' $((port +
 RCLONE_LOW_LEVEL_RETRIES=1 refused 7 'connection refused' sp-backup run --now --rclone-config other.conf
 refused 9 'has damaged points' sp-backup status
 objects | cmp - before
+
+if [ -n "${WRITER:-}" ]; then
+  echo "credentials that may not delete"
+  sed "s/^access_key_id = .*/access_key_id = $WRITER/" rclone.conf | install -m 600 /dev/stdin writer.conf
+  refused 7 'kept: ' sp-backup prune --rclone-config writer.conf
+  objects | cmp - before
+  same "$(upload small --rclone-config writer.conf)" increment "the upload without the right to delete"
+fi
 
 echo "a prune is killed at each step"
 # Each attempt makes one change more than those before it have left.

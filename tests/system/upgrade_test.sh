@@ -126,6 +126,7 @@ open_under_load() { # archive
   cluster start all
   healthy
   is_whole "as it was"
+  [[ $(level) -ge 10 || $(printf '[store:vault]\npath = %s\n' "$dir/vault" | sp-backup store set vault - 2>&1) == *'need feature level 10'* ]] || fail "a store at level $(level)"
   create_load
   start_load
   [ "$(minors "${disks[@]}")" = "$old_minor" ] || fail "disks have changed their format at level $(level)"
