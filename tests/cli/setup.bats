@@ -61,6 +61,32 @@ END
   assert_output 'a [removed] [removed] sp_service_up https://example.org/[removed] comment'
 }
 
+@test "a report loses the credentials of backups" {
+  printf '[s3]\r\nendpoint = store.example.org\r\nsecret_access_key = one/secret+\r\npassword2=second-secret\r\n' >rclone.conf
+  printf 'AWS_SECRET_ACCESS_KEY="third=secret"\nSP_TOKEN_FILE=/etc/sp/token.old\n' >environment
+  run bash -c '. "$0"; run_without_secrets . "echo $1"' "$parts/report.sh" \
+    'store.example.org one/secret+ second-secret third=secret /etc/sp/token.old'
+  assert_success
+  assert_output 'store.example.org [removed] [removed] [removed] /etc/sp/token.old'
+}
+
+@test "a new management node is told of the timers for stores and sites that it lacks" {
+  mkdir -p 1 4
+  touch 1/sp-{vcctl,backup@vault,backup-prune@vault,replicate@paris}.timer 4/sp-backup-prune@vault.timer
+  warn() { # whether node 4 manages
+    run bash -euc '. "$0"; on() { (cd "$1" && "${@:2}"); }; say() { echo "$*"; }
+      nodes=(1 4) name=([4]=delta) manages=([4]=$1) timer_folder=.; warn_of_missing_timers 4' "$parts/add.sh" "$1"
+    assert_success
+  }
+  warn no
+  assert_output ''
+  warn yes
+  assert_output --regexp '^warning: delta .* systemctl enable --now sp-backup@vault.timer sp-replicate@paris.timer$'
+  cp 1/* 4
+  warn yes
+  assert_output ''
+}
+
 @test "--version shows the build on a terminal, and scripts get the released line" {
   run sp-status --version
   assert_output --regexp '^sp-status [0-9.]+$'

@@ -1,6 +1,7 @@
 # shellcheck shell=bash disable=SC2016,SC2034,SC2154 # the parts of sp-setup share variables
 # sp-setup --add: new nodes, and new drives of a node.
 joining=() # by node: it does not run yet
+timer_folder=/etc/systemd/system/timers.target.wants
 
 read_cluster() {
   local disk settings states
@@ -113,6 +114,16 @@ extend_node() {
   for unit in $(server_units "$1"); do on "$1" systemctl enable --quiet --now --no-block "$unit"; done
 }
 
+# These timers work only where management is active. What they need, such as a mounted store, cannot be copied.
+outgoing_timers() { on "$1" find "$timer_folder" -name 'sp-backup*@*.timer' -printf '%f\n' -o -name 'sp-replicate*@*.timer' -printf '%f\n' 2>/dev/null || true; }
+warn_of_missing_timers() { # node
+  local node missing
+  [ "${manages[$1]}" != no ] || return 0
+  missing=$(comm -23 <(for node in "${nodes[@]}"; do outgoing_timers "$node"; done | sort -u) <(outgoing_timers "$1" | sort) | paste -sd' ')
+  [ -z "$missing" ] || say "warning: ${name[$1]} sends nothing to stores and sites while its management service is the active one." \
+    "Prepare it by sp-backup(8) or sp-replicate(8), and run there: systemctl enable --now $missing"
+}
+
 job_add() {
   local node
   [ "${#words[@]}" -gt 0 ] || fail 2 "name the servers and their new drives, as in: sp-setup --add 10.0.0.4,/dev/sdb"
@@ -142,6 +153,7 @@ job_add() {
   done
   fill_groups
   refresh_host_lists
+  for node in "${planned_nodes[@]}"; do warn_of_missing_timers "$node"; done
   say "done. Data moves to new disks in the background"
   print_status
 }

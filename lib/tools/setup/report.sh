@@ -22,13 +22,18 @@ computer_items=(
 # Runs on each computer. The services log no secrets, but hooks and other projects' programs share their journal.
 run_without_secrets() { # folder of sp.toml, command
   set -o pipefail
+  known_secrets() {
+    grep -ahs . "$1"/{key,token*,disk-secret*,*.password}
+    grep -ahsiE '^[[:space:]]*\w*(pass|secret|key|token|sas_url)\w*[[:space:]]*=' "$1"/{rclone.conf,environment} |
+      grep -aviE '^[^=]*_file[[:space:]]*=' | cut -d= -f2-
+  }
   timeout -k 5 60 bash -o pipefail -c "$2" 2>&1 | LC_ALL=C awk '
     !is_output { gsub(/["\047\r]/, ""); if ($1 !~ /^#/ && length($1) >= 8) secrets[$1]; next }
     { for (secret in secrets) {
         for (rest = ""; (at = index($0, secret)) > 0; $0 = substr($0, at + length(secret))) rest = rest substr($0, 1, at - 1) "[removed]"
         $0 = rest $0
       }
-      print }' <(grep -ahs . "$1"/{key,token*,disk-secret*,*.password}) is_output=1 - |
+      print }' <(known_secrets "$1") is_output=1 - |
     LC_ALL=C sed -E 's/sp_[A-Za-z0-9_-]*[A-Za-z0-9]{24}[A-Za-z0-9_-]*/[removed]/g; s/(Storpool v1:|Bearer |DHHC-1:)[^ "]+/\1[removed]/g
       s#://[^/ "]*@#://#g; s#(https?://[^/ "]+/)[^ "]+#\1[removed]#g'
 }
