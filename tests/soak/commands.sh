@@ -24,7 +24,7 @@ build_release() { # commit, folder
   cmake -S "$2" -B "$2/build" -G Ninja -DCMAKE_BUILD_TYPE=Release >/dev/null
   # Not every release has a target for all programs. No test uses an old simulator.
   # shellcheck disable=SC2046 # one word each
-  tests/style/compile.sh "$2/build" $(basename -s .cc "$2"/cmd/sp-*.cc | grep -vx sp-sim)
+  tests/style/compile.sh "$2/build" $(basename -s .cc "$2"/cmd/*.cc | grep -E '^(sp-|storpool)' | grep -vx sp-sim)
   touch "$2/built"
 }
 

@@ -79,8 +79,6 @@ refuses_fips() {
 }
 
 old_packages() { # folder for them
-  # shellcheck disable=SC2046 # one word each
-  [ -e "$OLD/bin/storpool" ] || "$root/tests/style/compile.sh" "$OLD" $(basename -s .cc "$OLD"/../cmd/storpool*.cc)
   BUILD=$(realpath "$OLD") OUT=$1 COMPRESS=none "$OLD/../packaging/deb.sh" >/dev/null
 }
 
