@@ -67,4 +67,5 @@ export const firstCommands = {
   'MEMBER-UNREACHABLE': 'sp-system list',
   'MOVE-WAITS': 'sp-volume moving',
   'MOVE-STALLED': 'sp-volume moving',
+  'SAFEGUARD': 'sp-kv list sp-safeguards',
 };
