@@ -4,8 +4,8 @@
 #include <cstring>
 #include <utility>
 
-#include "platform/base/checksum.h"
 #include "platform/base/limits.h"
+#include "platform/base/planted.h"
 
 namespace sp::attach {
 
@@ -46,6 +46,7 @@ struct Unaligned::Change {
   bool takes_more = false;  // it is partial, and has not begun to write
   size_t at = 0;            // index in active_
   Buffer content;
+  BlockParts parts;
 
   bool conflicts_with(const Change& other) const {
     return (is_ordered || other.is_ordered) && begin < other.end && other.begin < end;
@@ -59,6 +60,21 @@ struct Unaligned::Change {
     for (const Operation* const operation : operations)
       if (operation->offset <= covered) covered = std::max(covered, operation->end);
     return covered >= end;
+  }
+  void put_parts_into_content() {
+    takes_more = false;
+    parts.list.clear();
+    parts.stores_zeros = is_stored();
+    for (const Operation* const operation : operations) {
+      const uint64_t first = std::max(operation->offset, begin);
+      const uint64_t size = std::min(operation->end, end) - first;
+      parts.list.push_back({static_cast<uint16_t>(first - begin), static_cast<uint16_t>(size)});
+      std::byte* const inside = content.data() + (first - begin);
+      if (operation->from != nullptr)
+        std::memcpy(inside, operation->from + (first - operation->offset), size);
+      else
+        std::memset(inside, 0, size);
+    }
   }
 };
 
@@ -164,8 +180,9 @@ bool Unaligned::join_last_change(Operation& operation, uint64_t offset) {
       return change->begin <= offset && offset < change->end;
     });
     if (last == list->rend()) continue;
-    if ((*last)->takes_more) (*last)->operations.push_back(&operation);
-    return (*last)->takes_more;
+    if (!(*last)->takes_more || (*last)->operations.size() == BlockParts::count_max) return false;
+    (*last)->operations.push_back(&operation);
+    return true;
   }
   return false;
 }
@@ -188,15 +205,15 @@ void Unaligned::start(Change& change) {
   change.at = active_.size();
   active_.push_back(&change);
   if (!change.is_partial) return write_whole(change);
-  change.content = recent_.take(change.begin);
-  const bool is_known = change.content && !change.is_stored() && device_.takes_conditional_writes();
-  if (!change.content) change.content = Buffer::allocate(block);
-  if (change.covers_block()) return write_parts(change, std::nullopt);
-  is_known ? write_parts(change, crc64(change.content.bytes())) : read_and_write(change);
+  change.content = Buffer::zeroed(block);
+  if (change.covers_block()) return write_block(change);
+  if (!device_.takes_parts() || SP_PLANTED_BUG(client_writes_block_back))
+    return read_and_write(change);
+  // A flush only waits for the next turn. The requests of this turn may bring more parts.
+  device_.flush([this, &change](const Status&) { write_parts(change); });
 }
 
 void Unaligned::write_whole(Change& change) {
-  recent_.forget(change.begin, change.end);
   const Operation& operation = *change.operations.front();
   const uint64_t begin = change.begin, size = change.end - begin;
   const auto done = [this, &change](const Status& status) { finish(change, status); };
@@ -211,30 +228,24 @@ void Unaligned::write_whole(Change& change) {
 
 void Unaligned::read_and_write(Change& change) {
   device_.read(change.begin, change.content.mutable_bytes(), [this, &change](const Status& status) {
-    status.ok() ? write_parts(change, std::nullopt) : finish(change, status);
+    status.ok() ? write_block(change) : finish(change, status);
   });
 }
 
-void Unaligned::write_parts(Change& change, std::optional<uint64_t> replaced_crc) {
-  change.takes_more = false;
-  for (const Operation* const operation : change.operations) {
-    const uint64_t first = std::max(operation->offset, change.begin);
-    const uint64_t size = std::min(operation->end, change.end) - first;
-    std::byte* const inside = change.content.data() + (first - change.begin);
-    if (operation->from != nullptr)
-      std::memcpy(inside, operation->from + (first - operation->offset), size);
-    else
-      std::memset(inside, 0, size);
-  }
-  const auto done = [this, &change, replaced_crc](const Status& status) {
-    if (replaced_crc && !status.ok() && status.error().code() == Code::stale)
-      return read_and_write(change);
-    if (status.ok() && device_.takes_conditional_writes())
-      recent_.put(change.begin, change.content);
+void Unaligned::write_parts(Change& change) {
+  if (change.covers_block()) return write_block(change);
+  change.put_parts_into_content();
+  const auto done = [this, &change](const Status& status) {
+    if (!status.ok() && status.error().code() == Code::stale) return read_and_write(change);
     finish(change, status);
   };
+  device_.write_parts(change.begin, change.content.bytes(), change.parts, done);
+}
+
+void Unaligned::write_block(Change& change) {
+  change.put_parts_into_content();
+  const auto done = [this, &change](const Status& status) { finish(change, status); };
   const Bytes from = change.content.bytes();
-  if (replaced_crc) return device_.write_if(change.begin, from, *replaced_crc, done);
   if (change.is_stored()) return device_.write_stored(change.begin, from, done);
   device_.write(change.begin, from, done);
 }

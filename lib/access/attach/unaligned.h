@@ -1,13 +1,12 @@
-// Unaligned: byte granularity over a BlockDevice, whose own unit is the block of 4096 bytes. A
-// write that covers part of a block reads the block, changes it and writes it back; such a write
-// and any other write, zeroing or discard of the same block follow one another in the order of
-// their arrival, so that no acknowledged byte is lost between the reading and the writing back.
-// Aligned operations pass straight through, except behind one that had to wait. Atomicity stays
-// that of the device: a block is old or new.
+// Unaligned: byte granularity over a BlockDevice, whose own unit is the block of 4096 bytes. The
+// device merges a part of a block into that block, so a part never undoes a write of another host.
+// If the device or its server cannot do that, the adapter reads the block, changes it and writes it
+// back. A write of a part and any other write, zeroing or discard of the same block follow one
+// another in the order of their arrival. Aligned operations pass straight through, except behind
+// one that had to wait. Atomicity stays that of the device: a block is old or new.
 //
-// The order is kept for each block, and not for whole requests. All parts that wait for one block
-// go into one write. A block that was just changed in part is not read again: the adapter remembers
-// it, and writes on the condition that it still has that content.
+// The order is kept for each block, and not for whole requests. The parts that wait for one block,
+// or that arrive in one turn of the reactor, go into one write.
 //
 // One adapter serves all connections to a device, else they could not be ordered: front ends of one
 // device share it. Either the operations end before the adapter goes (idle() tells), or the device
@@ -15,10 +14,8 @@
 #pragma once
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <vector>
 
-#include "access/attach/recent_blocks.h"
 #include "access/client/block_device.h"
 #include "platform/base/lifetime.h"
 
@@ -66,7 +63,8 @@ class Unaligned {
   void start(Change& change);
   void write_whole(Change& change);
   void read_and_write(Change& change);
-  void write_parts(Change& change, std::optional<uint64_t> replaced_crc);
+  void write_parts(Change& change);
+  void write_block(Change& change);
   void finish(Change& change, const Status& status);
   void part_done(Operation& operation, const Status& status);
   void start_waiting(const Change& ended);
@@ -79,7 +77,6 @@ class Unaligned {
   std::vector<Change*> active_;   // under way
   std::vector<Change*> waiting_;  // for an earlier one, in order of arrival
   size_t ordered_count_ = 0;      // of both: those that are partial, or have waited
-  RecentBlocks recent_;
   Lifetime lifetime_;
 };
 

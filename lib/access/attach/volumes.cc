@@ -32,9 +32,9 @@ class LocalVolumes::Handle final : public client::BlockDevice {
   void write_buffer(uint64_t offset, const Buffer& from, Done done) override {
     volume_->write_buffer(offset, from, std::move(done));
   }
-  bool takes_conditional_writes() const override { return volume_->takes_conditional_writes(); }
-  void write_if(uint64_t offset, Bytes from, uint64_t replaced_crc, Done done) override {
-    volume_->write_if(offset, from, replaced_crc, std::move(done));
+  bool takes_parts() const override { return volume_->takes_parts(); }
+  void write_parts(uint64_t offset, Bytes from, const BlockParts& parts, Done done) override {
+    volume_->write_parts(offset, from, parts, std::move(done));
   }
   void write_zeroes(uint64_t offset, uint64_t size, Done done) override {
     volume_->write_zeroes(offset, size, std::move(done));

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "platform/base/block_parts.h"
 #include "platform/base/buffer.h"
 #include "platform/base/callback.h"
 #include "platform/base/result.h"
@@ -48,11 +49,12 @@ class BlockDevice {
   virtual void write_buffer(uint64_t offset, const Buffer& from, Done done) {
     write(offset, from.bytes(), std::move(done));
   }
-  // Writes one block if its content has this CRC-64. Code::stale: nothing was written, because the
-  // content differs, or because finding that out would need a read.
-  virtual bool takes_conditional_writes() const { return false; }
-  virtual void write_if(uint64_t /*offset*/, Bytes /*from*/, uint64_t /*replaced_crc*/,
-                        Done /*done*/) {
+  // Writes these parts of the block `from` in one step. The other bytes keep their content,
+  // whoever has written them. `parts` must stay valid until completion. Code::stale: the server of
+  // this block is too old for that.
+  virtual bool takes_parts() const { return false; }
+  virtual void write_parts(uint64_t /*offset*/, Bytes /*from*/, const BlockParts& /*parts*/,
+                           Done /*done*/) {
     SP_UNREACHABLE();
   }
   virtual void write_zeroes(uint64_t offset, uint64_t size,

@@ -114,14 +114,12 @@ void VolumeImpl::write_stored(uint64_t offset, Bytes from, Done done) {
   ++counters_.writes;
   start({Kind::write_stored, offset, {}, from, std::move(done)}, from.size());
 }
-bool VolumeImpl::takes_conditional_writes() const {
-  return member_->map().cluster.feature_level >= wire::level_of_conditional_writes;
-}
-void VolumeImpl::write_if(uint64_t offset, Bytes from, uint64_t replaced_crc, Done done) {
+bool VolumeImpl::takes_parts() const { return false; }
+void VolumeImpl::write_parts(uint64_t offset, Bytes from, const BlockParts& parts, Done done) {
   SP_ASSERT_OP(from.size(), ==, limits::block_bytes);
   ++counters_.writes;
-  Operation operation{Kind::write, offset, {}, from, std::move(done)};
-  operation.replaced_crc = replaced_crc;
+  Operation operation{Kind::write_stored, offset, {}, from, std::move(done)};
+  operation.parts = &parts;
   start(std::move(operation), from.size());
 }
 void VolumeImpl::write_zeroes(uint64_t offset, uint64_t size, Done done) {
@@ -357,10 +355,9 @@ wire::Message VolumeImpl::make_request(Piece& piece, const Route& route) {
     message.body = encode(body);
     return message;
   }
-  if (operation.replaced_crc) {
-    message.type = wire::MessageType::conditional_write;
-    message.body =
-        encode(wire::ConditionalWrite{make_write(piece, route), *operation.replaced_crc});
+  if (operation.parts != nullptr) {
+    message.type = wire::MessageType::partial_write;
+    message.body = encode(wire::PartialWrite{make_write(piece, route), *operation.parts});
   } else {
     message.type = wire::MessageType::write;
     message.body = encode(make_write(piece, route));

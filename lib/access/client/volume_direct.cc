@@ -27,7 +27,7 @@ std::optional<Reply> body_of(const Result<wire::Message>& message, wire::Message
 bool VolumeImpl::send_direct(Piece& piece, const Route& to) {
   const map::Map& map = member_->map();
   const std::vector<DiskId>& acting = to.row->acting;
-  if (!changes(piece.operation->kind) || piece.discards || piece.operation->replaced_crc ||
+  if (!changes(piece.operation->kind) || piece.discards || piece.operation->parts != nullptr ||
       piece.block_count > limits::direct_blocks_max ||
       (piece.attempts > 0 && !SP_PLANTED_BUG(client_retries_directly)))
     return false;

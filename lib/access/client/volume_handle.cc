@@ -33,9 +33,9 @@ void VolumeHandle::write(uint64_t offset, Bytes from, Done done) {
 void VolumeHandle::write_stored(uint64_t offset, Bytes from, Done done) {
   take({Call::Kind::write_stored, offset, from.size(), {}, from, std::move(done), {}});
 }
-bool VolumeHandle::takes_conditional_writes() const { return engine_->takes_conditional_writes(); }
-void VolumeHandle::write_if(uint64_t offset, Bytes from, uint64_t replaced_crc, Done done) {
-  take({Call::Kind::write_if, offset, from.size(), {}, from, std::move(done), {}, replaced_crc});
+bool VolumeHandle::takes_parts() const { return engine_->takes_parts(); }
+void VolumeHandle::write_parts(uint64_t offset, Bytes from, const BlockParts& parts, Done done) {
+  take({Call::Kind::write_parts, offset, from.size(), {}, from, std::move(done), {}, &parts});
 }
 // What limits hold back is slow anyway.
 void VolumeHandle::read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) {
@@ -66,8 +66,8 @@ void VolumeHandle::begin(Call call) {
     case Call::Kind::write: return engine_->write(call.offset, call.from, std::move(call.done));
     case Call::Kind::write_stored:
       return engine_->write_stored(call.offset, call.from, std::move(call.done));
-    case Call::Kind::write_if:
-      return engine_->write_if(call.offset, call.from, call.replaced_crc, std::move(call.done));
+    case Call::Kind::write_parts:
+      return engine_->write_parts(call.offset, call.from, *call.parts, std::move(call.done));
     case Call::Kind::discard: engine_->discard(call.offset, call.size, std::move(call.done));
   }
 }

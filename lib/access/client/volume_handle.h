@@ -26,8 +26,8 @@ class VolumeHandle final : public Volume {
   void write_stored(uint64_t offset, Bytes from, Done done) override;
   void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) override;
   void write_buffer(uint64_t offset, const Buffer& from, Done done) override;
-  bool takes_conditional_writes() const override;
-  void write_if(uint64_t offset, Bytes from, uint64_t replaced_crc, Done done) override;
+  bool takes_parts() const override;
+  void write_parts(uint64_t offset, Bytes from, const BlockParts& parts, Done done) override;
   void write_zeroes(uint64_t offset, uint64_t size, Done done) override;
   void discard(uint64_t offset, uint64_t size, Done done) override;
   void flush(Done done) override;
@@ -47,13 +47,13 @@ class VolumeHandle final : public Volume {
 
  private:
   struct Call {
-    enum class Kind : uint8_t { read, write, write_stored, write_if, discard } kind = Kind::read;
+    enum class Kind : uint8_t { read, write, write_stored, write_parts, discard } kind = Kind::read;
     uint64_t offset = 0, size = 0;
     MutableBytes into;
     Bytes from;
     Done done;
     io::Instant since;
-    uint64_t replaced_crc = 0;
+    const BlockParts* parts = nullptr;
     uint64_t bytes() const { return kind == Kind::discard ? 0 : size; }
   };
   void take(Call call);

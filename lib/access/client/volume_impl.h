@@ -37,8 +37,8 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   void write_stored(uint64_t offset, Bytes from, Done done) override;
   void read_buffer(uint64_t offset, size_t size, Buffer& into, Done done) override;
   void write_buffer(uint64_t offset, const Buffer& from, Done done) override;
-  bool takes_conditional_writes() const override;
-  void write_if(uint64_t offset, Bytes from, uint64_t replaced_crc, Done done) override;
+  bool takes_parts() const override;
+  void write_parts(uint64_t offset, Bytes from, const BlockParts& parts, Done done) override;
   void write_zeroes(uint64_t offset, uint64_t size, Done done) override;
   void discard(uint64_t offset, uint64_t size, Done done) override;
   void flush(Done done) override;
@@ -82,7 +82,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
     std::optional<Error> error;
     uint64_t size = 0;
     io::Instant begun;
-    std::optional<uint64_t> replaced_crc;  // of write_if
+    const BlockParts* parts = nullptr;  // of write_parts
   };
   struct DirectTry {  // the first try of a write, sent to all copies at once
     SetId set;

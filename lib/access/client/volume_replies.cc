@@ -17,8 +17,8 @@ void VolumeImpl::replied(uint64_t id, Result<wire::Message> message) {
   if (found == pieces_.end()) return;
   Piece& piece = found->second;
   if (!message.ok()) {
-    // The volume has moved to a member with older programs.
-    if (message.error().code() == Code::refused && piece.operation->replaced_crc)
+    // The primary runs an older program.
+    if (message.error().code() == Code::refused && piece.operation->parts != nullptr)
       return finish(piece, Error(Code::stale, message.error().message()));
     if (message.error().code() == Code::refused)
       return finish(piece, std::move(message).error());  // by no server of that version

@@ -68,6 +68,16 @@ SP_BODY(WriteReply) {
 
 SP_BODY(ConditionalWrite) { c(m.write), c(m.replaced_crc); }
 
+SP_FIELDS(BlockPart) {
+  c.ranged(m.offset, 0, limits::block_bytes - 1);
+  c.ranged(m.size, 0, limits::block_bytes);
+}
+
+SP_BODY(PartialWrite) {
+  c(m.write), c(m.parts.stores_zeros);
+  c.list(m.parts.list, BlockParts::count_max);
+}
+
 SP_BODY(DirectWrite) { c(m.write), c(m.early), c(m.copy); }
 
 SP_BODY(DirectReply) { c(m.grant); }

@@ -10,6 +10,7 @@
 #include "cluster/map/map.h"
 #include "cluster/wire/copy_messages.h"
 #include "cluster/wire/message.h"
+#include "platform/base/block_parts.h"
 #include "platform/base/ids.h"
 
 namespace sp::wire {
@@ -61,12 +62,17 @@ struct WriteRequest {
   std::vector<uint64_t> crcs;
 };
 // A write of one block, which takes effect only if the primary knows that the block has this
-// checksum. So a client can change a part of a block that it remembers, without reading it.
+// checksum. Only clients of protocol 11 send it.
 struct ConditionalWrite {
   WriteRequest write;
   uint64_t replaced_crc = 0;
 };
-constexpr uint32_t level_of_conditional_writes = 10;
+// A write of one block, of which only some bytes count. The primary takes the other bytes from what
+// the block holds when the write is ordered (storage/serve/patches.h).
+struct PartialWrite {
+  WriteRequest write;
+  BlockParts parts;
+};
 struct WriteReply {
   DataStatus status = DataStatus::ok;
   std::optional<map::DiskSet> current;

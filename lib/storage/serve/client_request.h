@@ -2,6 +2,7 @@
 // A value.
 #pragma once
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -13,6 +14,7 @@
 namespace sp::serve {
 
 class Admission;
+struct Patch;
 
 // Held by a request in service, see Admission, which outlives it. Gone or assigned to: it is not
 // any more.
@@ -42,6 +44,7 @@ struct ClientRequest {
   bool is_promised = false;              // it waits under a guarantee (serve/guarantees.h)
   bool wants_grant = false;              // see serve/grants.h
   std::optional<uint64_t> replaced_crc;  // of a wire::ConditionalWrite
+  std::shared_ptr<Patch> patch;          // of a wire::PartialWrite
   Version early;                         // of a direct write
   Version direct_before;  // of a read: the direct writes and ends up to here came before it
   wire::ReadRequest read;

@@ -16,6 +16,7 @@
 #include "storage/serve/exchange.h"
 #include "storage/serve/map_facts.h"
 #include "storage/serve/peers.h"
+#include "storage/serve/recent_blocks.h"
 #include "storage/serve/replica.h"
 #include "storage/serve/slow_copies.h"
 #include "storage/serve/space.h"
@@ -102,6 +103,7 @@ struct Context {
   std::map<DiskId, std::shared_ptr<LocalDisk>> disks;
   Space space;                 // of disks of other servers
   uint32_t other_servers = 1;  // with disks
+  RecentBlocks recent_blocks;
   MapFacts facts;
   ClientEnds client_ends;
   SlowCopies slow_copies;
