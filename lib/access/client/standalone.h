@@ -28,6 +28,7 @@ struct StandaloneOptions {
   io::Duration timeout = std::chrono::seconds(30);  // of attaching
   io::Duration room_wait{};                         // as VolumeOptions
   bool direct_writes = false;                       // likewise
+  Writer writer = Writer::incoming;                 // likewise
   Tuning tuning;
   Versions versions;
 };

@@ -41,6 +41,13 @@ class Servers;
 std::shared_ptr<Servers> make_servers(io::Host& host, const wire::ClusterKey& key,
                                       const wire::Identity& self, const Tuning& tuning = {});
 
+// Whose writes these are. That decides how far they may fill a disk (storage/serve/marks.h).
+enum class Writer : uint8_t {
+  host,                 // of a running volume
+  incoming,             // work that brings data in, such as an import
+  incoming_past_trash,  // the same, where the management service has seen to the trash
+};
+
 struct VolumeOptions {
   VolumeId volume = 0;
   uint32_t generation = 0;  // of the attachment
@@ -48,6 +55,7 @@ struct VolumeOptions {
   // How long a write waits for room on full disks before it fails with Code::no_space.
   io::Duration room_wait{};    // Duration::max(): for ever
   bool direct_writes = false;  // small writes go to all copies at once (storage/serve/grants.h)
+  Writer writer = Writer::host;
 };
 
 struct VolumeCounters {
@@ -59,6 +67,7 @@ struct VolumeCounters {
   uint64_t standstill_ms = 0;
   uint64_t in_flight = 0;
   uint64_t without_room = 0;   // writes that found disks full and are open
+  uint64_t failed_for_room = 0;  // writes that have ended with Code::no_space
   uint64_t requests_open = 0;  // at servers, of all volumes of the process
 };
 

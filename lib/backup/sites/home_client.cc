@@ -26,7 +26,7 @@ class ClientHome final : public Home {
     const int64_t now_ms = member_->time().now_ms;
     return (now_ms > 0 ? now_ms : clock_.wall_ms()) / 1000;
   }
-  Attaching attach(VolumeId volume, map::Rights rights) override;
+  Attaching attach(VolumeId volume, map::Rights rights, client::Writer writer) override;
   bool holds(VolumeId volume) const override { return held_.contains(volume); }
   bool holds_any() const override { return !held_.empty(); }
 
@@ -37,7 +37,7 @@ class ClientHome final : public Home {
   member::Report make_report() const;
   Task<Result<uint64_t>> propose(map::Command command, io::Instant deadline);
   Task<Status> reassign(VolumeId volume, map::Rights rights);
-  Attaching open(VolumeId volume, map::Rights rights);
+  Attaching open(VolumeId volume, map::Rights rights, client::Writer writer);
   Task<> give_back(VolumeId volume, uint32_t generation);
 
   const io::Clock& clock_;
@@ -158,8 +158,9 @@ Task<Result<uint64_t>> ClientHome::propose(map::Command command, io::Instant dea
 }
 
 // The Home owns the task, so that the attachment is given back if the caller has been cancelled.
-Attaching ClientHome::attach(VolumeId volume, map::Rights rights) {
-  return Attaching::from_callback([&](auto resolve) { tasks_.add(open(volume, rights), resolve); });
+Attaching ClientHome::attach(VolumeId volume, map::Rights rights, client::Writer writer) {
+  return Attaching::from_callback(
+      [&](auto resolve) { tasks_.add(open(volume, rights, writer), resolve); });
 }
 
 Task<Status> ClientHome::reassign(VolumeId volume, map::Rights rights) {
@@ -172,7 +173,7 @@ Task<Status> ClientHome::reassign(VolumeId volume, map::Rights rights) {
       [&](auto resolve) { member_->confirm(index, options_.timeout, resolve); }));
 }
 
-Attaching ClientHome::open(VolumeId volume, map::Rights rights) {
+Attaching ClientHome::open(VolumeId volume, map::Rights rights, client::Writer writer) {
   // A client has one attachment of a volume, so those who want the same one take turns.
   SP_AWAIT_CHECK(until("a volume that this session reads already", [&] { return !holds(volume); }));
   held_[volume] = nullptr;
@@ -186,7 +187,8 @@ Attaching ClientHome::open(VolumeId volume, map::Rights rights) {
   const client::VolumeOptions options{.volume = volume,
                                       .generation = row->generation,
                                       .read_only = rights == map::Rights::read_only,
-                                      .room_wait = options_.room_wait};
+                                      .room_wait = options_.room_wait,
+                                      .writer = writer};
   co_return std::make_unique<Held>(*this, options);
 }
 

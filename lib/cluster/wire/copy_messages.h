@@ -25,6 +25,14 @@ struct CopyRecord {  // a store::WriteRecord on the wire
   uint64_t operation = 0;
 };
 
+// How full the disk of a copy is. All 0 from a server before protocol version 12, which tells only
+// `blocks_free`.
+struct DiskFill {
+  uint64_t blocks_total = 0, blocks_used = 0;
+  uint64_t blocks_undecided = 0;  // of the used ones
+  uint64_t objects_total = 0, objects_used = 0;
+};
+
 struct BeginEpoch {  // "I lead epoch; what do you hold?" The copy notes the epoch durably before it
                      // answers, and refuses older ones from then on
   SetId set;
@@ -58,6 +66,7 @@ struct BeginEpochReply {
   std::vector<KnownOperation> operations;  // the newest of them
   uint64_t blocks_free = 0;                // that the copy's disk will still take
   std::string text;
+  DiskFill fill{};
 };
 
 struct Prepare {  // make durable, do not show
@@ -75,6 +84,7 @@ struct PrepareReply {
   bool no_space = false;     // the only thing wrong: the same may be taken later
   uint64_t blocks_free = 0;  // that the copy's disk will still take
   std::string text;
+  DiskFill fill{};
 };
 struct Decided {  // no reply; sent when no Prepare follows soon
   SetId set;
@@ -144,6 +154,7 @@ struct AskSpace {
 struct AskSpaceReply {
   bool ok = false;
   uint64_t blocks_free = 0;
+  DiskFill fill{};
 };
 
 }  // namespace sp::wire

@@ -78,6 +78,8 @@ SP_BODY(PartialWrite) {
   c.list(m.parts.list, BlockParts::count_max);
 }
 
+SP_BODY(IncomingWrite) { c(m.write), c(m.spares_trash); }
+
 SP_BODY(DirectWrite) { c(m.write), c(m.early), c(m.copy); }
 
 SP_BODY(DirectReply) { c(m.grant); }
@@ -101,12 +103,16 @@ SP_BODY(BeginEpoch) {
 
 SP_FIELDS(KnownOperation) { c(m.attachment), c(m.operation), c(m.version); }
 
+SP_FIELDS(DiskFill) {
+  c(m.blocks_total), c(m.blocks_used), c(m.blocks_undecided), c(m.objects_total), c(m.objects_used);
+}
+
 SP_BODY(BeginEpochReply) {
   c(m.ok), c(m.known), c(m.lost), c(m.epoch), c(m.decided_to), c(m.complete_to);
   c.list(m.undecided, limits::set_records_max);
   c.list(m.operations, limits::set_operations_max);
   c(m.blocks_free);
-  c.text(m.text, text_max);
+  c.text(m.text, text_max), c.since(12, m.fill);
 }
 
 SP_BODY(Prepare) {
@@ -116,7 +122,7 @@ SP_BODY(Prepare) {
 
 SP_BODY(PrepareReply) {
   c(m.ok), c(m.set), c(m.epoch), c(m.version), c(m.no_space), c(m.blocks_free);
-  c.text(m.text, text_max);
+  c.text(m.text, text_max), c.since(12, m.fill);
 }
 
 SP_BODY(Decided) {
@@ -176,7 +182,7 @@ SP_BODY(FetchBlockReply) { c(m.ok), c(m.perhaps_later), c(m.crc), c.text(m.text,
 
 SP_BODY(AskSpace) { c(m.disk); }
 
-SP_BODY(AskSpaceReply) { c(m.ok), c(m.blocks_free); }
+SP_BODY(AskSpaceReply) { c(m.ok), c(m.blocks_free), c.since(12, m.fill); }
 
 SP_BODY(Digest) { c(m.set), c(m.disk); }
 

@@ -73,6 +73,11 @@ struct PartialWrite {
   WriteRequest write;
   BlockParts parts;
 };
+// A write of work that brings data into the cluster. It is refused first when disks fill up.
+struct IncomingWrite {
+  WriteRequest write;
+  bool spares_trash = true;  // it is also refused where it would make the cluster empty the trash
+};
 struct WriteReply {
   DataStatus status = DataStatus::ok;
   std::optional<map::DiskSet> current;

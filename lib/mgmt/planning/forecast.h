@@ -86,6 +86,7 @@ class Forecast {
   uint64_t objects_of(const map::DiskSet& set, uint64_t bytes) const;
   ByDisk objects_under_way() const;
   Status judge(const Shift& shift, bool is_relief);
+  Status judge_incoming(const Shift& shift);
   Status judge_objects(const Shift& shift) const;
 
   const map::Map& map_;

@@ -5,6 +5,7 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -24,5 +25,8 @@ DiskUsage disk_usage(const std::vector<member::ServiceReport>& reports);
 // As far as the disks of a placement group allow; with an empty name all disks do.
 Room room_for(const map::Map& map, const map::Template& row, std::string_view placement_group,
               const DiskUsage& usage);
+// What work that brings data in may still write. `with_trash`: see disks_with_trash.
+uint64_t room_for_incoming(const map::Map& map, const map::Template& row, const DiskUsage& usage,
+                           const std::set<DiskId>& with_trash);
 
 }  // namespace sp::mgmt

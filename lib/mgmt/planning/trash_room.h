@@ -27,6 +27,9 @@ std::map<DiskId, double> disk_shares_of(const map::Map& map, GroupId group);
 // it is not known. An entry then counts with its whole size.
 std::set<VolumeId> negligible_trash(const map::Map& map, Shortages shortages, const Usage* usage);
 
+// The disks on which the cluster would delete an entry early, if they became nearly full.
+std::set<DiskId> disks_with_trash(const map::Map& map, const Usage* usage);
+
 // The key is the time in seconds since 1970, followed by "~GLOBALID". The value is the name.
 inline constexpr char emptied_bucket[] = "sp-trash-emptied";
 struct EarlyDeletion {

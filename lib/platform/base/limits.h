@@ -81,9 +81,7 @@ constexpr uint32_t operations_per_attachment_max =
     1u << 16;  // remembered by a primary for one attachment and set
 constexpr uint32_t repair_attempts_max =
     4;  // of one read that meets damage, while the block keeps changing
-// What a disk keeps for writes that are under way when it is full (serve/space.h): a share of it,
-// on a small disk so many blocks for each server, but never more than half.
-constexpr uint32_t space_reserve_divisor = 64;
+// What a small disk keeps free for the writes of each server, in blocks (serve/marks.h).
 constexpr uint32_t space_reserve_per_server = 128;
 // Of one server to one disk, where the reserve is less than that for each.
 constexpr uint32_t space_under_way_blocks = 4096;
@@ -180,8 +178,10 @@ static_assert(lease_length.count() * (1 + clock_drift_max) <
 
 // From this fill of a disk on, sp-status warns and the trash is emptied early.
 constexpr uint64_t fill_percent_warning = 85;
-// A disk that is filled so far, of blocks or of objects, refuses writes, also over what is there
-// (store::share_for_users_percent, less what is kept for those that are under way).
-constexpr uint64_t fill_percent_critical = 93;
+// Incoming work stops here, or before it would empty the trash (serve/marks.h).
+constexpr uint64_t fill_percent_incoming = 93;
+constexpr uint64_t fill_percent_beside_trash = fill_percent_warning - 1;
+// Volumes grow up to this fill of a disk. Overwrites and discards go on beyond it.
+constexpr uint64_t fill_percent_critical = 95;
 
 }  // namespace sp::limits

@@ -322,6 +322,7 @@ client::StandaloneOptions Cluster::standalone_options(NodeId id) const {
   options.timeout = std::chrono::seconds(5);
   options.tuning = setup.tuning.client;
   options.room_wait = setup.room_wait;
+  options.writer = client::Writer::host;
   options.direct_writes = setup.direct_writes;
   options.versions = node.beacon.versions;
   upgrade_if_needed(options.versions);

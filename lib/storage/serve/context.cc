@@ -89,9 +89,10 @@ void Context::ask_space(DiskId id) {
   if (to.local != nullptr || to.server.node == 0 || !peers.ready(to.server)) return;
   if (!space.may_ask(id, now())) return;
   peers.request(to.server, wire::MessageType::ask_space, encode(wire::AskSpace{id}), {},
-                [this, id](const Result<wire::Message>& message) {
+                [this, id, server = to.server](const Result<wire::Message>& message) {
                   if (!message.ok()) return;
-                  const auto reply = wire::decode<wire::AskSpaceReply>(message->body);
+                  const auto reply =
+                      wire::decode<wire::AskSpaceReply>(message->body, peers.protocol(server));
                   if (reply && reply->ok) space.told(id, reply->blocks_free, now());
                 });
 }

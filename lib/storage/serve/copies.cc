@@ -22,10 +22,12 @@ void ask(Context& context, const Place& place, MessageType type, MessageType rep
     });
     return;
   }
-  auto replied = [box = std::move(box), reply_type](Result<wire::Message> message) {
+  auto replied = [box = std::move(box), reply_type, &context,
+                  server = place.server](Result<wire::Message> message) {
     if (!message.ok()) return box->call_once(std::move(message).error(), {});
-    auto reply =
-        message->type == reply_type ? wire::decode<ReplyBody>(message->body) : std::nullopt;
+    auto reply = message->type == reply_type
+                     ? wire::decode<ReplyBody>(message->body, context.peers.protocol(server))
+                     : std::nullopt;
     if (!reply)
       return box->call_once(Error(Code::damaged, "a malformed reply between servers"), {});
     box->call_once(std::move(*reply), message->data);

@@ -26,15 +26,17 @@ void Primary::send_orders(Copy& copy, const Place& place, std::vector<wire::Orde
   const wire::OrderList list{set(), copy.disk, epoch(), decided_to_, std::move(orders)};
   if (place.local != nullptr)
     return place.local->replica(context_.host, set()).order(list, std::move(replied));
-  context_.peers.request(
-      place.server, wire::MessageType::order_list, encode(list), {},
-      [replied, &context = context_, disk = copy.disk](const Result<wire::Message>& message) {
-        if (!message.ok()) return replied(message.error());
-        auto reply = wire::decode<wire::PrepareReply>(message->body);
-        if (!reply) return replied(Error(Code::damaged, "a malformed reply"));
-        if (reply->ok) context.space.told(disk, reply->blocks_free, context.now());
-        replied(std::move(*reply));
-      });
+  context_.peers.request(place.server, wire::MessageType::order_list, encode(list), {},
+                         [replied, &context = context_, disk = copy.disk,
+                          server = place.server](const Result<wire::Message>& message) {
+                           if (!message.ok()) return replied(message.error());
+                           auto reply = wire::decode<wire::PrepareReply>(
+                               message->body, context.peers.protocol(server));
+                           if (!reply) return replied(Error(Code::damaged, "a malformed reply"));
+                           if (reply->ok)
+                             context.space.told(disk, reply->blocks_free, context.now());
+                           replied(std::move(*reply));
+                         });
 }
 
 void Primary::orders_replied(Copy::Mark sent, std::pair<Version, Version> range,

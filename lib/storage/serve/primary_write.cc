@@ -455,14 +455,15 @@ void Primary::send(Copy& copy, const Place& place, Write& write) {
   }
   context_.peers.request(
       place.server, wire::MessageType::prepare, encode(write.prepare), write.data,
-      [weak = weak_from_this(), &context = context_, disk = copy.disk, sent,
+      [weak = weak_from_this(), &context = context_, disk = copy.disk, server = place.server, sent,
        version](Result<wire::Message> message) {
         const auto self = weak.lock();
         if (!message.ok()) {
           if (self) self->prepared(sent, version, message.error());
           return;
         }
-        auto reply = wire::decode<wire::PrepareReply>(message->body);
+        auto reply =
+            wire::decode<wire::PrepareReply>(message->body, context.peers.protocol(server));
         if (reply && reply->ok)
           context.space.told(disk, reply->blocks_free, context.host.clock.recent());
         if (!self) return;

@@ -38,26 +38,25 @@ struct Room {
 };
 
 inline uint64_t room_reserve(uint64_t share, uint64_t servers) {
-  return std::max(share / limits::space_reserve_divisor,
-                  std::min(share / 2, servers * limits::space_reserve_per_server));
+  return std::max(share / 64, std::min(share / 2, servers * limits::space_reserve_per_server));
 }
 
 // What a server leaves for holes of what it was told, on a disk of so many blocks.
 inline uint64_t kept_for_holes(uint64_t blocks, uint32_t servers) {
   const uint64_t others = std::max(servers, 1u);
-  const uint64_t share = blocks * store::share_for_users_percent / 100;
+  const uint64_t share = blocks * limits::fill_percent_critical / 100;
   return room_reserve(share, others) / space_holes_divisor / others;
 }
 
 // Up to here a rebuild or move fills a disk of so many blocks: a little below the mark of clients.
 inline uint64_t rebuild_mark(uint64_t blocks, uint32_t servers) {
-  const uint64_t share = blocks * store::share_for_users_percent / 100;
+  const uint64_t share = blocks * limits::fill_percent_critical / 100;
   return share - room_reserve(share, std::max(servers, 1u)) - blocks / 100;
 }
 
 inline Room room_of(const store::Space& space, uint32_t servers) {
   const uint64_t others = std::max(servers, 1u);
-  const uint64_t share = space.blocks_total * store::share_for_users_percent / 100;
+  const uint64_t share = space.blocks_total * limits::fill_percent_critical / 100;
   const uint64_t reserve = room_reserve(share, others);
   const uint64_t holes = reserve / space_holes_divisor;
   Room room;

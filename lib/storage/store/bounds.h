@@ -39,10 +39,9 @@ constexpr size_t sweep_batch_pages = 32;
 constexpr uint32_t sweep_looked_max = 8192;
 constexpr auto sweep_pause = std::chrono::milliseconds(1);  // at least
 constexpr int sweep_pause_factor = 3;
-// Of the blocks of a disk, what may be in use by growth: of what clients write, as far as primaries
-// order it; of recovery; and the rest is for what they had ordered by then.
-constexpr uint32_t share_for_users_percent = 95;
-constexpr uint32_t share_for_recovery_percent = 98;
+// Of the blocks of a disk, what recovering copies and columns may fill. The rest is for overwrites
+// and discards (serve/marks.h).
+constexpr uint32_t share_for_recovery_percent = 97;
 constexpr uint32_t operations_share_of_log = 32;  // client operations, remembered: a 32nd
 // A write of so many blocks looks for adjacent slots.
 constexpr uint32_t adjacent_blocks_min = 16;

@@ -14,6 +14,7 @@ struct Space {
   uint64_t objects_total = 0, objects_used = 0;  // used: hold blocks
   uint64_t objects_discarded = 0;                // hold none: discards are remembered there
   uint64_t log_bytes = 0, tombstone_bytes = 0;   // of the log, and what discards take of it
+  uint64_t blocks_undecided = 0;                 // of blocks_used
 };
 
 // Whether the checksums of a set's blocks are kept in memory, for Store::read_by_sums.

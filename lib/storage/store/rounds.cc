@@ -329,7 +329,7 @@ StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limi
     const uint32_t growth = State::growth_of(record, object);
     const bool ordered = is_complete_copy(record.set);
     // A refusal restarts the recovery of a copy, which may have filled the disk beyond that share.
-    if (!ordered && ((growth > 0 && !has_room(growth, share_for_users_percent)) ||
+    if (!ordered && ((growth > 0 && !has_room(growth, limits::fill_percent_critical)) ||
                      take_one(SP_BUGGIFY(store_seems_full_for_writes, host_), writes_to_refuse_))) {
       SP_PROBE(store_refuses_growth);
       operation.outcome =

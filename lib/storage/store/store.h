@@ -56,7 +56,7 @@ class Store {
 
   // writes
   // `crcs`: one per block (data only). `data`: block_count blocks (data only). The content is not
-  // verified against crcs here: serve has done so. Code::no_space when the share for users is used
+  // verified against crcs here: serve has done so. Code::no_space when the recovery share is used
   // up; discards, decides and set records still work then. A complete copy (set_record, not
   // recovering) takes what it is given while there is any block: who orders has asked `space`.
   virtual void prepare(const WriteRecord& record, std::span<const uint64_t> crcs, Buffer data,

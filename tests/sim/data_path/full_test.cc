@@ -244,7 +244,7 @@ TEST_CASE("what was ordered for a disk that is nearly full finds room there when
   FullRig rig(std::move(options));
   const auto blocks_left = [&] {
     const store::Space space = rig.servers[2].server->store(3)->space();
-    return int64_t(space.blocks_total) * store::share_for_users_percent / 100 -
+    return int64_t(space.blocks_total) * int64_t{limits::fill_percent_critical} / 100 -
            int64_t(space.blocks_used);
   };
   uint64_t next = 0;

@@ -88,7 +88,7 @@ TEST_CASE("what several servers have under way to a disk finds room there") {
     Filling filling(seed, blocks, 2 + seed % 5);
     if (blocks > 1000) filling.space.blocks_used = blocks * 92 / 100;
     for (int i = 0; i < 20'000; ++i) filling.step();
-    CHECK_LE(filling.space.blocks_used, blocks * store::share_for_users_percent / 100);
+    CHECK_LE(filling.space.blocks_used, blocks * limits::fill_percent_critical / 100);
     CHECK_GT(filling.ordered, 5);
     // Recovery may come between ordering and arriving.
     if (blocks < 1000) continue;
@@ -104,7 +104,7 @@ TEST_CASE("a disk that is full for clients takes holes, and no more of them than
   space.objects_total = 1u << 22;
   constexpr uint32_t servers = 3;
   const uint64_t kept = kept_for_holes(space.blocks_total, servers);
-  const uint64_t share = space.blocks_total * store::share_for_users_percent / 100;
+  const uint64_t share = space.blocks_total * limits::fill_percent_critical / 100;
   space.blocks_used = share - room_reserve(share, servers);
   const Room full = room_of(space, servers);
   CHECK_EQ(full.free, 0);
