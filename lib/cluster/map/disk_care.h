@@ -37,6 +37,9 @@ struct DiskCare {
   uint32_t suspensions = 0;             // in a row, with less than a day between them
   // A map index. Its sets that have lacked copies since before then answer reads, even stale ones.
   uint64_t reads_allowed_at = 0;
+  // The start of its server that has sent NoteOutdated, and whether AcceptOutdated has followed.
+  uint64_t outdated_in = 0;
+  bool outdated_accepted = false;
 };
 
 template <class V, class R>
@@ -58,6 +61,8 @@ void fields(V& v, R& row) {
   v.since(10, "suspended", row.suspended);
   v.since(10, "suspensions", row.suspensions);
   v.since(10, "reads_allowed_at", row.reads_allowed_at);
+  v.since(11, "outdated_in", row.outdated_in);
+  v.since(11, "outdated_accepted", row.outdated_accepted);
 }
 
 // Commands

@@ -37,6 +37,9 @@ struct Loss {
   // As `last`, for a loss of coded data in the band of this set. Such blocks fail by themselves,
   // so it does not change what is read.
   VolumeId last_coded = 0;
+  // From AcceptOutdated until the set is activated: `kept` takes the newest version of each block
+  // from these disks. It is one of them.
+  std::vector<DiskId> sources{};
 };
 
 template <class V, class R>
@@ -52,6 +55,7 @@ void fields(V& v, R& row) {
   v("grown", row.grown);
   v("objects_before", row.objects_before);
   v.since(9, "last_coded_layer", row.last_coded);
+  v.since(11, "sources", row.sources);
 }
 
 // The disk, which is down, is waited for no more: each set that it alone was complete of goes on
@@ -62,6 +66,17 @@ struct AcceptLoss {
   GroupId group = 0;
   int64_t accepted_ms = 0;
   DiskId keep = 0;
+};
+
+// By the server of a disk with damaged metadata, which is down: some of its data has no better copy
+// in service (map/outdated_disks.h).
+struct NoteOutdated {
+  DiskId disk = 0;
+  uint64_t start_id = 0;
+};
+// By an administrator: the sets that wait only for such disks go on with what these have.
+struct AcceptOutdated {
+  int64_t accepted_ms = 0;
 };
 
 // Of volumes and snapshots whose lowest layer is `origin`: objects of the set with a lower index

@@ -208,6 +208,14 @@ SetEvent accept_loss(const DiskSet& set, DiskId disk, DiskId keep, const DiskUp&
   return finish(set, std::move(next), true);
 }
 
+SetEvent accept_outdated(const DiskSet& set, const DiskUp& up) {
+  DiskSet next = set;
+  const DiskId keep = up(set.acting.front()) ? set.acting.front() : set.base.front();
+  next.base = next.acting = {keep};
+  next.recovering = up_of(set.target, keep, up);
+  return finish(set, std::move(next), true);
+}
+
 SetEvent replaced(const DiskSet& set, DiskId disk, const DiskUp& up) {
   DiskSet next = set;
   if (!lose_copy(next, disk, up)) return unchanged(set);

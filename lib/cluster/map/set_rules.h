@@ -85,6 +85,9 @@ SetEvent forget(const DiskSet& set, DiskId disk, const DiskUp& up);
 // (map/loss.h). With `keep`, where that is one of them: it alone is complete, with what it has.
 // Refused when another complete copy is known, or nobody else is up.
 SetEvent accept_loss(const DiskSet& set, DiskId disk, DiskId keep, const DiskUp& up);
+// No member of base is known to be complete any more. From a new epoch on, one of them counts as
+// complete: the primary if it is up. The others recover from it.
+SetEvent accept_outdated(const DiskSet& set, const DiskUp& up);
 // Under the disk's id there is another disk now, which holds nothing (disk_down was applied
 // before). It stays in target and is complete no more: once up, it recovers. Refused when no other
 // complete copy is known.

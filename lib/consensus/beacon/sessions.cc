@@ -114,8 +114,9 @@ bool may_propose(ServiceId service, const map::Command& command) {
               map::ServiceDown, map::CloseCut, map::SpliceLayers, map::NoteTime, map::BeginEra,
               map::EnrolKey, map::FinishRotation, map::EndInvitation, map::HostUp, map::HostDown>();
   const bool server =
-      command.is<map::DiskFailed, map::DiskReturned, map::SetActivated, map::SetPromote,
-                 map::SetEvict, map::TakeDiskOut, map::ColumnFilled, map::ReportDiskEncryption>();
+      command
+          .is<map::DiskFailed, map::DiskReturned, map::SetActivated, map::SetPromote, map::SetEvict,
+              map::TakeDiskOut, map::NoteOutdated, map::ColumnFilled, map::ReportDiskEncryption>();
   const bool client = command.is<map::AttachmentReady, map::AttachmentGone, map::AttachmentKept>();
   switch (service.kind) {
     case ServiceKind::beacon: return true;

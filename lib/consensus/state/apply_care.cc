@@ -61,7 +61,7 @@ void drop_if_idle(Draft& draft, DiskId disk) {
   const DiskCare& row = *draft.find<DiskCare>(disk);
   const bool idle = row.drain == Drain::off && row.trial == Trial::none && row.times_out == 0 &&
                     row.tests == 0 && row.scrubs == 0 && !row.scrub_paused &&
-                    row.suspensions == 0 && row.reads_allowed_at == 0;
+                    row.suspensions == 0 && row.reads_allowed_at == 0 && row.outdated_in == 0;
   if (idle) draft.erase<DiskCare>(disk);
 }
 
@@ -78,6 +78,8 @@ void end_trial(Draft& draft, DiskId disk, bool is_another) {
   row.trial = Trial::none;
   row.suspended = false;
   row.reads_allowed_at = 0;
+  row.outdated_in = 0;
+  row.outdated_accepted = false;
   if (is_another) {
     row.why.clear();
     row.out_ms = row.counted_ms = 0;

@@ -4,6 +4,7 @@
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/loss_rules.h"
+#include "cluster/map/outdated_disks.h"
 #include "cluster/map/set_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
@@ -114,6 +115,48 @@ Status apply_one(Draft& draft, const AcceptLoss& command) {
     losing.insert(id.group);
   }
   return knows_systems ? end_moves_into(draft, losing) : Status();
+}
+
+Status apply_one(Draft& draft, const NoteOutdated& command) {
+  const Disk* const known = draft.find<Disk>(command.disk);
+  const std::string who = "disk " + std::to_string(command.disk);
+  if (known == nullptr) return Error(Code::not_found, who + " is not known");
+  SP_CHECK(check_reporter(draft, command.disk, known->server, command.start_id));
+  if (known->up) return Error(Code::stale, who + " is up");
+  DiskCare& row = draft.edit<DiskCare>(command.disk);
+  row.disk = command.disk;
+  row.outdated_in = command.start_id;
+  return {};
+}
+
+Status apply_one(Draft& draft, const AcceptOutdated& command) {
+  const Map& map = draft.map();
+  const std::vector<DiskId> disks = disks_to_accept(map);
+  if (disks.empty())
+    return Error(
+        Code::refused,
+        "no data waits only for disks with damaged metadata. If sp-status names other "
+        "disks that are down, bring them back first, or give them up with 'sp-disk forget'");
+  std::vector<DiskSet> sets;
+  for (const auto& [id, set] : map.sets)
+    if (needs_acceptance(map, set)) sets.push_back(set);
+  const DiskUp up = [&map](DiskId disk) { return map.disk_serves(disk); };
+  std::set<GroupId> groups;
+  for (const DiskSet& before : sets) {
+    const DiskSet after = accept_outdated(before, up).set;
+    draft.edit<DiskSet>(after.id) = after;
+    // What an earlier loss has taken still reads as errors.
+    Loss& loss = draft.edit<Loss>(after.id);
+    loss.set = after.id;
+    if (loss.last == 0) loss.disk = 0;
+    loss.accepted_ms = command.accepted_ms;
+    loss.epoch = after.epoch;
+    loss.kept = after.base.front();
+    loss.sources = before.base;
+    groups.insert(after.id.group);
+  }
+  for (const DiskId disk : disks) draft.edit<DiskCare>(disk).outdated_accepted = true;
+  return end_moves_into(draft, groups);
 }
 
 // Behind its end nothing was when the loss was accepted, nor behind those of its relatives.

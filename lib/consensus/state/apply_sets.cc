@@ -261,6 +261,8 @@ Status apply_one(Draft& draft, const SetActivated& command) {
                  text(command.set) +
                      ": its only acting disk is registered as down; its server registers first");
   draft.edit<DiskSet>(command.set) = event.set;
+  if (const Loss* const loss = draft.find<Loss>(command.set); loss && !loss->sources.empty())
+    draft.edit<Loss>(command.set).sources.clear();
   return {};
 }
 

@@ -125,7 +125,7 @@ void add_table(const map::Map& map, map::Table table, std::vector<Item>& items) 
     case removed_node: return add("removed-node", map.removed_nodes, "");
     case move: return add("move", map.moves, "volume cut next position last");
     case maintenance: return add("maintenance", map.maintenance, "node");
-    case loss: return add("loss", map.losses, "allocation_group set_index kept grown");
+    case loss: return add("loss", map.losses, "allocation_group set_index kept grown sources");
     case reservation: return add("reservation", map.reservations, "volume");
     case node_key: return add("node-key", map.node_keys, "node changed_ms");
     case disk_encryption: return add("encryption", map.disk_encryption, "disk secret_id problem");
@@ -214,7 +214,8 @@ std::vector<Item> items_of(const map::Map& map) {
       items.back().detail +=
           other_fields(care->second,
                        "disk out_ms times_out counted_ms tests scrubs scrub_paused_ms healed_ms "
-                       "unhealed_groups suspensions reads_allowed_at");
+                       "unhealed_groups suspensions reads_allowed_at outdated_in "
+                       "outdated_accepted");
   }
   for (const auto& [name, row] : map.templates) {
     const map::Coding* const coding = map::coding_of(map, row.group);

@@ -263,6 +263,9 @@ TEST_CASE("the database of version 0.1.0 opens with all its rows") {
                        "ALTER TABLE codings DROP COLUMN thawing;"
                        "ALTER TABLE codings DROP COLUMN thawed;"
                        "ALTER TABLE losses DROP COLUMN last_coded_layer;"
+                       "ALTER TABLE losses DROP COLUMN sources;"
+                       "ALTER TABLE disk_care DROP COLUMN outdated_in;"
+                       "ALTER TABLE disk_care DROP COLUMN outdated_accepted;"
                        "UPDATE meta SET value = '2' WHERE name = 'schema_version'",
                        nullptr, nullptr, nullptr) == SQLITE_OK);
   sqlite3_close(older);
