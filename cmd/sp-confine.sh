@@ -23,7 +23,12 @@ Options:
   --version                   Print the version and exit.
 END
 }
-fail() { echo "sp-confine: $2" >&2; exit "$1"; }
+
+fail() {
+  echo "sp-confine: ${*:2}" >&2
+  exit "$1"
+}
+
 query() { xmllint --nonet --xpath "$2" - <<<"$1" 2>/dev/null; } # XML, XPath
 
 socket_paths() { # XML
@@ -49,7 +54,9 @@ our_sockets() {
 
 missing_count() {
   local path count=0
-  while IFS= read -r path; do [ -z "$path" ] || [ -e "$path" ] || count=$((count + 1)); done <"$state/wanted"
+  while IFS= read -r path; do
+    [ -z "$path" ] || [ -e "$path" ] || count=$((count + 1))
+  done <"$state/wanted"
   echo $count
 }
 
@@ -81,7 +88,8 @@ grant() {
   mv "$state/next" "$state/granted"
 }
 
-# QEMU waits for a volume that is not attached yet. So does this, until the next call for the domain.
+# QEMU waits for a volume that is not attached yet. So does this, until the next call for the
+# domain.
 grant_late_sockets() { # how many are missing
   local before=$1 now
   exec 9<"$state"
@@ -94,7 +102,8 @@ grant_late_sockets() { # how many are missing
 }
 
 find_state() { # XML of the domain
-  command -v xmllint >/dev/null || fail 1 "xmllint is missing: install libxml2-utils, or libxml2 with dnf"
+  command -v xmllint >/dev/null ||
+    fail 1 "xmllint is missing: install libxml2-utils, or libxml2 with dnf"
   uuid=$(query "$1" 'string(/domain/uuid)') || true
   [[ $uuid =~ ^[0-9a-f-]{36}$ ]] || fail 2 "the XML of the domain has no UUID"
   state=$domains/$uuid
@@ -116,12 +125,17 @@ allow() { # XML of the domain, further paths
   lock_state
   echo "$wanted" >"$state/wanted.new"
   mv "$state/wanted.new" "$state/wanted"
-  if [ -n "$label" ]; then echo "$label" >"$state/selinux"; else touch "$state/apparmor"; fi
+  if [ -n "$label" ]; then
+    echo "$label" >"$state/selinux"
+  else
+    touch "$state/apparmor"
+  fi
   missing=$(missing_count)
   grant
   exec 8<"$state/wanted" 9<&-
   [ "$missing" -gt 0 ] || return 0
-  echo "sp-confine: a volume is not attached here; the domain gets its socket when you attach it" >&2
+  echo "sp-confine: a volume is not attached here;" \
+    "the domain gets its socket when you attach it" >&2
   grant_late_sockets "$missing" </dev/null &>/dev/null &
 }
 
@@ -140,7 +154,11 @@ run_as_hook() { # domain, operation
   xml=$(cat)
   [[ ${2:-} == start || ${2:-} == release ]] || return 0
   find_state "$xml"
-  if [ "$2" = start ]; then allow "$xml" ''; else release; fi
+  if [ "$2" = start ]; then
+    allow "$xml" ''
+  else
+    release
+  fi
 }
 
 run_as_command() { # domain, files
@@ -152,7 +170,9 @@ run_as_command() { # domain, files
     fail 5 "the domain '$1' does not run: the hook allows its sockets when it starts"
   for file in "${@:2}"; do
     paths=$(socket_paths "$(cat -- "$file")") || true
-    [ -n "$paths" ] || fail 2 "$file describes no disk on a socket: create it with 'sp-attach VOLUME --libvirt TARGET'"
+    [ -n "$paths" ] ||
+      fail 2 "$file describes no disk on a socket:" \
+        "create it with 'sp-attach VOLUME --libvirt TARGET'"
     further+=$paths$'\n'
   done
   allow "$xml" "$further"

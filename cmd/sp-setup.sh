@@ -38,7 +38,7 @@ Options:
 END
 }
 say() { echo "sp-setup: $*" >&2; }
-fail() { say "$2"; exit "$1"; }
+fail() { say "${*:2}"; exit "$1"; }
 
 declare -A options_of=(
   [create]='--direct --encrypt --fault-set --hardened --json --recovery-key'

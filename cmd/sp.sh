@@ -99,13 +99,18 @@ Start with 'sp help overview' or 'sp help install'. After a failure, read 'sp he
 END
 }
 
-fail() { echo "sp: $2" >&2; exit "$1"; }
+fail() {
+  echo "sp: ${*:2}" >&2
+  exit "$1"
+}
+
 commands() { commands_by_task | sed -nE 's/^  ([a-z-]+) .*/\1/p'; }
 
 # One line for each manual page: its topic, a space, its path.
 pages() {
   local path name
-  for path in "$real"/../man/{sp,storpool}*.[1578] "$real"/../share/man/man[1578]/{sp[-.],storpool}*; do
+  for path in "$real"/../man/{sp,storpool}*.[1578] \
+    "$real"/../share/man/man[1578]/{sp[-.],storpool}*; do
     name=${path##*/}
     name=${name%.gz}
     case $name in
@@ -116,9 +121,11 @@ pages() {
     echo "$name $path"
   done
 }
+
 topics() { pages | cut -d' ' -f1 | sort -u; }
 
-# did_you_mean WORD: the nearest of the words on standard input, by the rules of lib/tools/cli/nearest_word.cc.
+# did_you_mean WORD: the nearest of the words on standard input, by the rules of
+# lib/tools/cli/nearest_word.cc.
 did_you_mean() {
   wrong=$1 awk '
     function least(x, y) { return x < y ? x : y }
@@ -127,7 +134,8 @@ did_you_mean() {
       for (j = 0; j <= length(b); j++) d[0, j] = j
       for (i = 1; i <= length(a); i++)
         for (j = 1; j <= length(b); j++) {
-          d[i, j] = least(least(d[i - 1, j], d[i, j - 1]) + 1, d[i - 1, j - 1] + (substr(a, i, 1) != substr(b, j, 1)))
+          d[i, j] = least(least(d[i - 1, j], d[i, j - 1]) + 1,
+            d[i - 1, j - 1] + (substr(a, i, 1) != substr(b, j, 1)))
           if (i > 1 && j > 1 && substr(a, i - 1, 2) == substr(b, j, 1) substr(b, j - 1, 1))
             d[i, j] = least(d[i, j], d[i - 2, j - 2] + 1)
         }
@@ -136,8 +144,15 @@ did_you_mean() {
     BEGIN { wrong = substr(ENVIRON["wrong"], 1, 64); fewest = 64 }
     {
       count = slips(wrong, $0)
-      if (count < fewest && (count <= 1 || count <= length($0) / 3)) { nearest = $0; fewest = count }
-      if (length(wrong) > 1 && (index($0, wrong) == 1 || (length($0) > 3 && index(wrong, $0) == 1))) { alike = $0; alikes++ }
+      if (count < fewest && (count <= 1 || count <= length($0) / 3)) {
+        nearest = $0
+        fewest = count
+      }
+      if (length(wrong) > 1 &&
+          (index($0, wrong) == 1 || (length($0) > 3 && index(wrong, $0) == 1))) {
+        alike = $0
+        alikes++
+      }
     }
     END {
       if (nearest == "" && alikes == 1) nearest = alike
@@ -150,8 +165,12 @@ is_command() { [[ $1 =~ ^[a-z-]+$ ]] && grep -qxF -- "$1" <<<"$(commands)"; }
 run_command() { # name, arguments
   local name=$1 program
   shift
-  is_command "$name" || fail 2 "unknown command '$name'$({ commands; echo help; } | did_you_mean "$name")"$'\n'"Try: sp --help"
-  for program in "$here/sp-$name" "$real/sp-$name" "$real/sp-$name.sh" "$(command -v "sp-$name" || true)"; do
+  is_command "$name" || fail 2 "unknown command '$name'$({
+    commands
+    echo help
+  } | did_you_mean "$name")"$'\n'"Try: sp --help"
+  for program in "$here/sp-$name" "$real/sp-$name" "$real/sp-$name.sh" "$(command -v "sp-$name" ||
+    true)"; do
     if [ -x "$program" ]; then exec "$program" "$@"; fi
   done
   fail 3 "sp-$name is not installed: it is neither in $here nor in PATH"
@@ -159,7 +178,8 @@ run_command() { # name, arguments
 
 open_page() { # topic
   local topic=${1#sp-} path
-  path=$(pages | topic=$topic awk '$1 == ENVIRON["topic"] && !found++ { sub(/^[^ ]+ /, ""); print }')
+  path=$(pages |
+    topic=$topic awk '$1 == ENVIRON["topic"] && !found++ { sub(/^[^ ]+ /, ""); print }')
   if [ -n "$path" ]; then
     if command -v man >/dev/null; then exec man -l "$path"; fi
     if command -v mandoc >/dev/null; then exec mandoc -a "$path"; fi
@@ -167,19 +187,28 @@ open_page() { # topic
   fi
   # Small systems have no manual pages, or no program to show them.
   if is_command "$topic"; then run_command "$topic" --help; fi
-  fail 2 "there is no manual page about '$topic'$(topics | did_you_mean "$topic")"$'\n'"Try: sp --topics"
+  fail 2 "there is no manual page about '$topic'$(topics |
+    did_you_mean "$topic")"$'\n'"Try: sp --topics"
 }
 
 case ${1---help} in
   -h | --help) usage ;;
   --version)
     build=''
-    if [ -t 1 ] && [ -r "$here/../share/sp/build" ]; then build=" (build $(<"$here/../share/sp/build"))"; fi
+    if [ -t 1 ] && [ -r "$here/../share/sp/build" ]; then
+      build=" (build $(<"$here/../share/sp/build"))"
+    fi
     run_command status --version | sed "s/^sp-status/sp/; s/\$/$build/"
     ;;
   --commands) commands ;;
   --topics) topics ;;
-  -*) fail 2 "unknown option '$1'$(printf '%s\n' --help --version --commands --topics | did_you_mean "$1"): the options of a command come after its name"$'\n'"Try: sp --help" ;;
-  help) if [ $# -eq 1 ] || [[ $2 == -h || $2 == --help ]]; then usage; else open_page "$2"; fi ;;
+  -*)
+    hint=$(printf '%s\n' --help --version --commands --topics | did_you_mean "$1")
+    fail 2 "unknown option '$1'$hint:" \
+      "the options of a command come after its name"$'\n'"Try: sp --help"
+    ;;
+  help) if [ $# -eq 1 ] || [[ $2 == -h || $2 == --help ]]; then
+    usage
+  else open_page "$2"; fi ;;
   *) run_command "$@" ;;
 esac

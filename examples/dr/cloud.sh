@@ -1,14 +1,26 @@
 # shellcheck shell=bash
-# cloud.sh: the common part of vm-openstack.sh, vm-cloudstack.sh and vm-opennebula.sh. Put it beside them, into /etc/sp/dr/. They need jq.
-# These hooks are for one cloud that has hosts at both sites. Each site has these files beside the hook:
-#   CLOUD.hosts  the hosts of this site, one in a line. A hook never stops a virtual machine that has moved to another host.
-#   CLOUD.twins  for tests: lines "ID TWIN". TWIN is a stopped virtual machine of this site with the same disks, in a network that leads nowhere.
+# cloud.sh: the common part of vm-openstack.sh, vm-cloudstack.sh and vm-opennebula.sh. Put it beside
+# them, into /etc/sp/dr/. They need jq. These hooks are for one cloud that has hosts at both sites.
+# Each site has these files beside the hook:
+#   CLOUD.hosts  the hosts of this site, one in a line. A hook never stops a virtual machine that
+#                has moved to another host.
+#   CLOUD.twins  for tests: lines "ID TWIN". TWIN is a stopped virtual machine of this site with
+#                the same disks, in a network that leads nowhere.
 #   CLOUD.env    optional: shell code that exports the credentials for the client of the cloud.
-# The hook sets `cloud` and `label` first. It defines `look`, which sets `state` and `host` for the virtual machine `vm`.
+# The hook sets `cloud` and `label` first. It defines `look`, which sets `state` and `host` for the
+# virtual machine `vm`.
 # shellcheck disable=SC2034,SC2154
 shopt -s inherit_errexit
-fail() { echo "vm-$cloud.sh: $*" >&2; exit 1; }
-usage() { sed -n '/^# vm-/s/^# /usage: /p' "$0" >&2; exit 2; }
+fail() {
+  echo "vm-$cloud.sh: $*" >&2
+  exit 1
+}
+
+usage() {
+  sed -z 's/\n#   / /g' "$0" | sed -n '/^# vm-/s/^# /usage: /p' >&2
+  exit 2
+}
+
 lines_of() { tr -d '\r' <"$1" | awk 'NF && !/^#/'; }
 
 [[ $# -ge 3 && $2 =~ ^(real|test)$ ]] || usage
@@ -16,7 +28,8 @@ action=$1 mode=$2 entity=$3
 volumes=("${@:4}")
 read -ra ids <<<"${SP_DR_IDS:-}"
 read -ra sources <<<"${SP_DR_SNAPSHOTS:-}"
-[[ $entity =~ ^$label=([0-9a-f][0-9a-f-]*)(\+.*)?$ ]] || fail "$entity is not named by the tag $label"
+[[ $entity =~ ^$label=([0-9a-f][0-9a-f-]*)(\+.*)?$ ]] ||
+  fail "$entity is not named by the tag $label"
 original=${BASH_REMATCH[1]} vm=${BASH_REMATCH[1]}
 settings=$(dirname "$0")/$cloud
 # shellcheck disable=SC1090
@@ -28,7 +41,9 @@ if [ "$action" != adopt ]; then
 fi
 if [ "$mode" = test ]; then
   vm=''
-  [ ! -e "$settings.twins" ] || vm=$(lines_of "$settings.twins" | awk -v id="$original" '$1 "" == id && $2 "" != id { print $2 }')
+  [ ! -e "$settings.twins" ] ||
+    vm=$(lines_of "$settings.twins" |
+      awk -v id="$original" '$1 "" == id && $2 "" != id { print $2 }')
   [[ -n $vm || $action != stop ]] || exit 0
   [ -n "$vm" ] || fail "$settings.twins names no twin for $original"
 fi
@@ -53,15 +68,25 @@ has_our_volume() { grep -qxFf <(printf '%s\n' "${volumes[@]}") <<<"$1"; }
 detach_everywhere() { # ~ID...
   # shellcheck disable=SC2016 # a variable of jq
   local member client volume ours='.[] | select("~" + .globalId | IN($ARGS.positional[]))'
-  # In a system, the member that has the volume knows the hosts of other members by numbers of its own.
-  sp-attach --list --json | jq -r "[$ours | .member // \"\"] | unique[]" --args "$@" | while read -r member; do
-    sp-attach ${member:+--in "$member"} --list --json | jq -r "$ours"' | "\(.client) ~\(.globalId)"' --args "$@" |
-      while read -r client volume; do sp-attach ${member:+--in "$member"} --detach --client "$client" "$volume"; done
-  done
+  # In a system, the member that has the volume knows the hosts of other members by numbers of its
+  # own.
+  sp-attach --list --json | jq -r "[$ours | .member // \"\"] | unique[]" --args "$@" |
+    while read -r member; do
+      sp-attach ${member:+--in "$member"} --list --json |
+        jq -r "$ours"' | "\(.client) ~\(.globalId)"' --args "$@" |
+        while read -r client volume; do
+          sp-attach ${member:+--in "$member"} --detach --client "$client" "$volume"
+        done
+    done
 }
 
-# Some drivers derive the name of a volume from their own ids, and the token of a tenant does not see the clones of sp-dr. So a twin gets clones of its own.
-twin_clones() { sp-volume list --json | jq -r --arg twin "$cloud:$vm" '.[] | select(.tags."dr-twin" == $twin) | "\(.name) ~\(.globalId)"'; }
+# Some drivers derive the name of a volume from their own ids, and the token of a tenant does not
+# see the clones of sp-dr. So a twin gets clones of its own.
+twin_clones() {
+  sp-volume list --json |
+    jq -r --arg twin "$cloud:$vm" \
+      '.[] | select(.tags."dr-twin" == $twin) | "\(.name) ~\(.globalId)"'
+}
 
 source_with() { # tag, value
   local source value
@@ -76,15 +101,19 @@ source_with() { # tag, value
 owner_of() { # snapshot
   local owner
   owner=$(sp-snap show --json "$1" | jq -r '.[0].tags."vc-owner" // ""')
-  [ -z "$owner" ] || sp-tenant list --json | jq -r --arg owner "$owner" '.[] | select("\(.generation):\(.name)" == $owner) | .name'
+  [ -z "$owner" ] ||
+    sp-tenant list --json |
+    jq -r --arg owner "$owner" '.[] | select("\(.generation):\(.name)" == $owner) | .name'
 }
 
 clone_for_twin() { # tag and value that identify the disk of the original, volume name for the twin
   local source clones tenant
   source=$(source_with "$1" "$2")
   clones=$(twin_clones | cut -d' ' -f1)
-  grep -qxF -- "$3" <<<"$clones" || sp-snap clone --tag "dr-twin=$cloud:$vm" --tag vc-policy=no -- "$source" "$3" >/dev/null ||
-    fail "the twin $vm cannot get its disk: if $3 is the empty disk that the twin was created with, delete it with sp-volume"
+  grep -qxF -- "$3" <<<"$clones" ||
+    sp-snap clone --tag "dr-twin=$cloud:$vm" --tag vc-policy=no -- "$source" "$3" >/dev/null ||
+    fail "the twin $vm cannot get its disk: if $3 is the empty disk that the twin was created" \
+      "with, delete it with sp-volume"
   tenant=$(owner_of "$source")
   [ -z "$tenant" ] || sp-tenant assign -- "$tenant" "$3" >/dev/null
 }

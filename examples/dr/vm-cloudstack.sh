@@ -1,9 +1,13 @@
 #!/usr/bin/env bash
-# vm-cloudstack.sh start|stop|check real|test cvm=UUID VOLUME...: a `vm` hook of sp-dr(8) for CloudStack with the StorPool plugin. See cloud.sh.
-# vm-cloudstack.sh adopt real cvm=UUID: after 'sp-vcctl revert', gives CloudStack the paths of the restored volumes.
-# It needs cmk (CloudMonkey) with the profile of a root administrator, and with asyncblock on. cloudstack.hosts has the UUIDs of the hosts.
-# Before the virtual machines start, point their primary storage to this site, with its setting sp.enable.alternative.endpoint.
-# A twin has the device ids of the original on a primary storage of this site. Delete the volumes of these disks once, with sp-volume.
+# vm-cloudstack.sh start|stop|check real|test cvm=UUID VOLUME...: a `vm` hook of sp-dr(8) for
+#   CloudStack with the StorPool plugin. See cloud.sh.
+# vm-cloudstack.sh adopt real cvm=UUID: after 'sp-vcctl revert', gives CloudStack the paths of the
+#   restored volumes.
+# It needs cmk (CloudMonkey) with the profile of a root administrator, and with asyncblock on.
+# cloudstack.hosts has the UUIDs of the hosts. Before the virtual machines start, point their
+# primary storage to this site, with its setting sp.enable.alternative.endpoint. A twin has the
+# device ids of the original on a primary storage of this site. Delete the volumes of these disks
+# once, with sp-volume.
 # shellcheck disable=SC1091,SC2034,SC2154 # what cloud.sh sets and reads
 set -euo pipefail
 cloud=cloudstack label=cvm
@@ -18,7 +22,10 @@ api() {
   echo "${answer:-null}"
 }
 
-row_of() { api listVirtualMachines listall=true "id=$1" | jq -e '.virtualmachine[0]' || fail "the virtual machine $1 was not found"; }
+row_of() {
+  api listVirtualMachines listall=true "id=$1" | jq -e '.virtualmachine[0]' ||
+    fail "the virtual machine $1 was not found"
+}
 
 look() {
   local row
@@ -32,18 +39,22 @@ disks_of() {
   local project
   project=$(row_of "$1" | jq -r '.projectid // ""')
   api listVolumes listall=true "virtualmachineid=$1" ${project:+"projectid=$project"} |
-    jq -r --arg by_id $by_id '.volume[]? | select(.path // "" | startswith($by_id)) | "\(.deviceid) \(.id) ~\(.path | ltrimstr($by_id))"'
+    jq -r --arg by_id $by_id '.volume[]? | select(.path // "" | startswith($by_id)) |
+      "\(.deviceid) \(.id) ~\(.path | ltrimstr($by_id))"'
 }
 
 # The plugin keeps the UUID of each volume in a tag.
 restored_volume() { # UUID
-  jq -er --arg uuid "$1" --arg vm "$vm" 'map(select(.tags.uuid == $uuid and .tags.cvm == $vm) | "~" + .globalId |
-    select($ARGS.positional == [] or IN($ARGS.positional[]))) | select(length == 1)[0]' --args "${ids[@]}" <<<"$all_volumes" ||
+  jq -er --arg uuid "$1" --arg vm "$vm" '
+    map(select(.tags.uuid == $uuid and .tags.cvm == $vm) | "~" + .globalId |
+    select($ARGS.positional == [] or IN($ARGS.positional[]))) | select(length == 1)[0]' \
+    --args "${ids[@]}" <<<"$all_volumes" ||
     fail "$entity does not have exactly one volume with the tag uuid=$1"
 }
 
 test_clone() { # device id
-  clone_for_twin uuid "$(awk -v device="$1" '$1 == device { print $2 }' <<<"$original_disks")" "twin-$vm-$1"
+  clone_for_twin uuid "$(awk -v device="$1" '$1 == device { print $2 }' <<<"$original_disks")" \
+    "twin-$vm-$1"
   sp-volume show --json "twin-$vm-$1" | jq -r '"~" + .[0].globalId'
 }
 
@@ -57,9 +68,16 @@ new_paths() {
   [ "$mode" = real ] || original_disks=$(disks_of "$original")
   all_volumes=$(sp-volume list --json)
   while read -r device uuid old; do
-    if [ "$mode" = real ]; then new=$(restored_volume "$uuid"); else new=$(test_clone "$device"); fi
+    if [ "$mode" = real ]; then
+      new=$(restored_volume "$uuid")
+    else
+      new=$(test_clone "$device")
+    fi
     [ "$new" != "$old" ] || continue
-    if exists "$old"; then fail "virtual machine $vm still has the volume $old: if that is the empty disk of a twin, delete it with sp-volume"; fi
+    if exists "$old"; then
+      fail "virtual machine $vm still has the volume $old: if that is the empty disk of a twin," \
+        "delete it with sp-volume"
+    fi
     echo "$uuid $new"
   done <<<"$disks"
 }
@@ -68,8 +86,11 @@ set_paths() { # the lines of new_paths
   local uuid new
   [ -n "$1" ] || return 0
   wait_while "$changing"
-  [ "$state" = Stopped ] || fail "virtual machine $vm is in the state $state with other volumes: stop it"
-  while read -r uuid new; do api updateVolume "id=$uuid" "path=$by_id${new#\~}" >/dev/null </dev/null; done <<<"$1"
+  [ "$state" = Stopped ] ||
+    fail "virtual machine $vm is in the state $state with other volumes: stop it"
+  while read -r uuid new; do
+    api updateVolume "id=$uuid" "path=$by_id${new#\~}" >/dev/null </dev/null
+  done <<<"$1"
 }
 
 case $action in
@@ -80,8 +101,11 @@ case $action in
   start)
     paths=$(new_paths)
     look
-    # sp-dr has fenced the other site, but CloudStack still counts the virtual machine as running there.
-    if [[ $mode = real && $state != Stopped && -n $paths ]] && ! is_here; then api stopVirtualMachine "id=$vm" forced=true >/dev/null; fi
+    # sp-dr has fenced the other site, but CloudStack still counts the virtual machine as running
+    # there.
+    if [[ $mode = real && $state != Stopped && -n $paths ]] && ! is_here; then
+      api stopVirtualMachine "id=$vm" forced=true >/dev/null
+    fi
     set_paths "$paths"
     wait_while "$changing"
     [ "$state" = Running ] || api startVirtualMachine "id=$vm" "hostid=$(some_host)" >/dev/null
@@ -104,7 +128,11 @@ case $action in
       wait_while "$changing"
       [ "$state" = Stopped ] || fail "virtual machine $vm is in the state $state, and not stopped"
     fi
-    if [ "$mode" = real ]; then detach_everywhere "${ids[@]}"; else delete_twin_clones; fi
+    if [ "$mode" = real ]; then
+      detach_everywhere "${ids[@]}"
+    else
+      delete_twin_clones
+    fi
     ;;
   *) usage ;;
 esac

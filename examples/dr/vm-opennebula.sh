@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
-# vm-opennebula.sh start|stop|check real|test nvm=ID+nloc=CLOUD VOLUME...: a `vm` hook of sp-dr(8) for OpenNebula with addon-storpool. See cloud.sh.
-# It needs onevm, xmllint and the credentials of oneadmin (ONE_XMLRPC, ONE_AUTH). Set ONE_PX if the add-on has another prefix than "one".
-# Before the virtual machines start, set SP_API_HTTP_HOST, SP_API_HTTP_PORT and SP_AUTH_TOKEN of their datastores to those of this site.
-# A twin is undeployed, and has the disk ids of the original in a datastore of this site. Delete the volumes of these disks once, with sp-volume.
+# vm-opennebula.sh start|stop|check real|test nvm=ID+nloc=CLOUD VOLUME...: a `vm` hook of sp-dr(8)
+#   for OpenNebula with addon-storpool. See cloud.sh.
+# It needs onevm, xmllint and the credentials of oneadmin (ONE_XMLRPC, ONE_AUTH). Set ONE_PX if the
+# add-on has another prefix than "one". Before the virtual machines start, set SP_API_HTTP_HOST,
+# SP_API_HTTP_PORT and SP_AUTH_TOKEN of their datastores to those of this site. A twin is
+# undeployed, and has the disk ids of the original in a datastore of this site. Delete the volumes
+# of these disks once, with sp-volume.
 # shellcheck disable=SC1091,SC2034,SC2154 # what cloud.sh sets and reads
 set -euo pipefail
 cloud=opennebula label=nvm
@@ -52,12 +55,14 @@ give_disks_to_twin() {
   [ -n "$disks" ] || fail "virtual machine $original has no disks"
   while read -r number name; do
     twin_disk=$(awk -v number="$number" '$1 == number { print $2 }' <<<"$twin_disks")
-    [[ -n $twin_disk && $twin_disk != "$name" ]] || fail "the twin $vm has no disk $number of its own"
+    [[ -n $twin_disk && $twin_disk != "$name" ]] ||
+      fail "the twin $vm has no disk $number of its own"
     clone_for_twin vc-name "$name" "$twin_disk"
   done <<<"$disks"
 }
 
-# The add-on detaches and attaches volumes only when a virtual machine leaves a host or comes to one.
+# The add-on detaches and attaches volumes only when a virtual machine leaves a host or comes to
+# one.
 stop() { # options of onevm undeploy
   wait_while busy
   if [ "$state" = undeployed ] || ! is_here; then return 0; fi
@@ -77,8 +82,14 @@ start() {
   case $state in
     running) ;;
     undeployed) onevm deploy "$vm" "$(some_host)" ;;
-    unknown) if is_here; then onevm resume "$vm"; else onevm migrate "$vm" "$(some_host)"; fi ;;
-    *) fail "virtual machine $vm cannot start from the state '$state' on $host: see 'onevm show $vm'" ;;
+    unknown) if is_here; then
+      onevm resume "$vm"
+    else
+      onevm migrate "$vm" "$(some_host)"
+    fi ;;
+    *)
+      fail "virtual machine $vm cannot start from the state '$state' on $host: see 'onevm show $vm'"
+      ;;
   esac
 }
 

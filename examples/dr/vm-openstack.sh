@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# vm-openstack.sh start|stop|check real|test osvm=UUID VOLUME...: a `vm` hook of sp-dr(8) for OpenStack. See cloud.sh and sp-openstack(7).
-# It needs the compute API 2.91 (Zed), the command `openstack` in version 6.1 or later, and the credentials of an administrator.
+# vm-openstack.sh start|stop|check real|test osvm=UUID VOLUME...: a `vm` hook of sp-dr(8) for
+#   OpenStack. See cloud.sh and sp-openstack(7).
+# It needs the compute API 2.91 (Zed), the command `openstack` in version 6.1 or later, and the
+# credentials of an administrator.
 # shellcheck disable=SC1091,SC2034,SC2154 # what cloud.sh sets and reads
 set -euo pipefail
 cloud=openstack label=osvm
@@ -17,19 +19,24 @@ look() {
 }
 
 # Volume names, in the order of their devices.
-disks_of() { server volume list -f json "$1" | jq -r --arg prefix "$prefix" 'sort_by(.Device)[] | $prefix + ."Volume ID"'; }
+disks_of() {
+  server volume list -f json "$1" |
+    jq -r --arg prefix "$prefix" 'sort_by(.Device)[] | $prefix + ."Volume ID"'
+}
 
 give_disks_to_twin() {
   local name disks twin_disks twin_disk
   disks=$(disks_of "$original")
   twin_disks=$(disks_of "$vm")
-  [[ -n $disks && $(wc -w <<<"$disks") = $(wc -w <<<"$twin_disks") ]] || fail "the twin $vm needs as many volumes as $original"
+  [[ -n $disks && $(wc -w <<<"$disks") = $(wc -w <<<"$twin_disks") ]] ||
+    fail "the twin $vm needs as many volumes as $original"
   paste <(echo "$disks") <(echo "$twin_disks") | while read -r name twin_disk; do
     clone_for_twin vc-name "$name" "$twin_disk"
   done
 }
 
-# StorPool's connector removes the tag when it detaches a volume, and sp-dr would then lose sight of the instance.
+# StorPool's connector removes the tag when it detaches a volume, and sp-dr would then lose sight of
+# the instance.
 restore_tags() {
   local id
   for id in "${ids[@]}"; do sp-volume update "$id" --tag "osvm=$vm" >/dev/null; done

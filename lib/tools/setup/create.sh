@@ -3,19 +3,29 @@
 
 random_hex() { od -An -N"$1" -tx1 /dev/urandom | tr -d ' \n'; }
 # This node comes first: a second run takes id, key and token from it.
-own_first() { echo "$own"; seq "${#servers[@]}" | grep -vx "$own" || true; }
+own_first() {
+  echo "$own"
+  seq "${#servers[@]}" | grep -vx "$own" || true
+}
 
 check_new_cluster() {
   local server
-  [ "${#words[@]}" -ge 2 ] || fail 2 "name the cluster and its servers, as in: sp-setup berlin 10.0.0.1,/dev/sdb 10.0.0.2,/dev/sdb 10.0.0.3,/dev/sdb"
+  [ "${#words[@]}" -ge 2 ] ||
+    fail 2 "name the cluster and its servers, as in:" \
+      "sp-setup berlin 10.0.0.1,/dev/sdb 10.0.0.2,/dev/sdb 10.0.0.3,/dev/sdb"
   [ -z "$encrypt" ] || [ -n "$recovery_key" ] ||
-    fail 2 "--encrypt needs --recovery-key FILE. Run '(umask 077; sp-encrypt new-recovery-key >>FILE)', and keep a copy of FILE outside the cluster"
+    fail 2 "--encrypt needs --recovery-key FILE. Run '(umask 077;" \
+      "sp-encrypt new-recovery-key >>FILE)', and keep a copy of FILE outside the cluster"
   [ -z "$recovery_key" ] || [ -n "$encrypt" ] || fail 2 "--recovery-key needs --encrypt"
   cluster=${words[0]}
-  [[ $cluster =~ $plain && ! $cluster =~ ^[0-9.]+$ ]] || fail 2 "'$cluster' is no name of a cluster: that comes first, in letters, digits, '_', '-' and '.'"
+  [[ $cluster =~ $plain && ! $cluster =~ ^[0-9.]+$ ]] ||
+    fail 2 "'$cluster' is no name of a cluster: that comes first, in letters, digits, '_'," \
+      "'-' and '.'"
   parse_servers 1
-  [ "${#servers[@]}" -le 40 ] || fail 2 "at most 40 servers: add the others with 'sp-setup --add' afterwards"
-  [[ ${drives[*]} == */* ]] || fail 2 "no server has a disk: write ADDRESS,DISK; sp-disk-init --list shows them"
+  [ "${#servers[@]}" -le 40 ] ||
+    fail 2 "at most 40 servers: add the others with 'sp-setup --add' afterwards"
+  [[ ${drives[*]} == */* ]] ||
+    fail 2 "no server has a disk: write ADDRESS,DISK; sp-disk-init --list shows them"
   for server in "${servers[@]}"; do ! is_local "${address[server]}" || own=$server; done
   [ -n "$own" ] || fail 2 "this host has none of the addresses: run it on one of the servers"
 }
@@ -23,12 +33,15 @@ check_new_cluster() {
 plan_new_cluster() {
   local server file
   meet_servers
-  for server in "${servers[@]}"; do print_facts "$server" $((server - first_unnumbered)); done >"$stage/facts"
+  for server in "${servers[@]}"; do
+    print_facts "$server" $((server - first_unnumbered))
+  done >"$stage/facts"
   id=$(setting id 2>/dev/null) || id=$(random_hex 8)
   make_plan new "$cluster" "$id"
   own=$((own - first_unnumbered))
   [ -z "$hardened" ] || ! is_hypervisor "$own" ||
-    fail 2 "this host only uses volumes, so it may not manage a hardened cluster: run it on ${address[1]}"
+    fail 2 "this host only uses volumes, so it may not manage a hardened cluster:" \
+      "run it on ${address[1]}"
   (umask 077 && random_hex 32 >"$stage/key" && random_hex 16 >"$stage/token")
   for file in key token; do [ ! -e "/etc/sp/$file" ] || cp "/etc/sp/$file" "$stage/$file"; done
   # In a hardened cluster the nodes share only sp.toml.
@@ -40,16 +53,20 @@ check_first_node() { # node; sets `begun`
   local file disk
   for file in sp.toml "${secrets[@]}"; do
     ! has "$1" "/etc/sp/$file" || feed "$1" cmp -s - "/etc/sp/$file" <"$stage/$file" ||
-      fail 5 "${name[$1]} has an /etc/sp/$file of another cluster, or of other servers; nothing was changed. 'sp-setup --add' extends a cluster"
+      fail 5 "${name[$1]} has an /etc/sp/$file of another cluster, or of other servers;" \
+        "nothing was changed. 'sp-setup --add' extends a cluster"
   done
   if has "$1" /var/lib/sp/beacon.log; then
     begun=1
-    has "$1" /etc/sp/sp.toml || fail 5 "${name[$1]} has the state of a cluster in /var/lib/sp; nothing was changed. See sp-recovery(7)"
+    has "$1" /etc/sp/sp.toml ||
+      fail 5 "${name[$1]} has the state of a cluster in /var/lib/sp; nothing was changed." \
+        "See sp-recovery(7)"
     if has "$1" /etc/systemd/system/multi-user.target.wants/sp-serve@1.service; then
       for disk in $(disk_numbers "$1"); do in_service[disk]=1; done
     fi
   elif [ "${#secrets[@]}" -eq 0 ]; then
-    fail 5 "${name[$1]} has not joined this hardened cluster; nothing was changed. See MORE NODES in sp-install(7)"
+    fail 5 "${name[$1]} has not joined this hardened cluster; nothing was changed." \
+      "See MORE NODES in sp-install(7)"
   fi
   each_new_disk check_disk "$1"
 }
@@ -59,7 +76,9 @@ bootstrap() {
   say "${name[1]}: makes the cluster"
   on 1 bash -ec 'once=/run/systemd/system/sp-beacon.service.d/bootstrap.conf
     # A start that is still queued would run without the option, and leave a log of no cluster.
-    trap "[ -n \"\$started\" ] || systemctl stop sp-beacon || true; rm -f $once; systemctl daemon-reload" EXIT
+    trap "[ -n \"\$started\" ] || systemctl stop sp-beacon || true
+      rm -f $once
+      systemctl daemon-reload" EXIT
     mkdir -p "${once%/*}"
     printf "[Service]\nExecStart=\nExecStart=/usr/sbin/sp-beacon --bootstrap\nRestart=no\n" >"$once"
     systemctl daemon-reload
@@ -88,7 +107,10 @@ job_create() {
   fi
   plan_new_cluster
   for node in "${planned_nodes[@]}"; do check_first_node "$node"; done
-  if [ -n "$dry_run" ]; then cat "$stage/sp.toml"; return; fi
+  if [ -n "$dry_run" ]; then
+    cat "$stage/sp.toml"
+    return
+  fi
 
   for node in $(own_first); do
     say "${name[node]}: configuration"

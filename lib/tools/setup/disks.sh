@@ -3,7 +3,8 @@
 encryption=() # options of sp-disk-init
 in_service=() # by the number of a disk
 
-# Runs on the server of a drive. Prints "PATH,PARTS": a path that is the same after a reboot, and how many disks the drive becomes.
+# Runs on the server of a drive. Prints "PATH,PARTS": a path that is the same after a reboot, and
+# how many disks the drive becomes.
 describe_drive() { # path
   local LC_ALL=C path=$1 parts=1 link sys namespace
   sys=/sys/class/block/$(basename "$(readlink -f "$1")")
@@ -18,63 +19,95 @@ describe_drive() { # path
       break
     done
   fi
-  # Only where the names of partitions can be told beforehand, and the kernel makes some. 8 TiB are 2^34 sectors.
-  if [[ -b $1 && (! -L $path || $path == /dev/disk/by-id/* || $path == /dev/disk/by-path/*) && -e $sys/ext_range && $(<"$sys/ext_range") -gt 1 ]]; then
+  # Only where the names of partitions can be told beforehand, and the kernel makes some. 8 TiB are
+  # 2^34 sectors.
+  if [[ -b $1 && (! -L $path || $path == /dev/disk/by-id/* || $path == /dev/disk/by-path/*) &&
+    -e $sys/ext_range && $(<"$sys/ext_range") -gt 1 ]]; then
     parts=$((($(<"$sys/size") - 1) / (1 << 34) + 1))
   fi
   echo "$path,$parts"
 }
-# Runs on the server of a drive. Prints nvme:SERIAL[:NAMESPACE][/PARTITION], or nothing for what has no such name.
+
+# Runs on the server of a drive. Prints nvme:SERIAL[:NAMESPACE][/PARTITION], or nothing for what has
+# no such name.
 direct_name() { # path
   local LC_ALL=C sys serial suffix=''
   [ -b "$1" ] || return 0
   sys=$(readlink -f "/sys/class/block/$(basename "$(readlink -f "$1")")")
   [ ! -e "$sys/partition" ] || suffix=/$(<"$sys/partition") sys=${sys%/*}
-  [ -e "$sys/nsid" ] && read -r serial <"$sys/device/serial" && [[ $serial =~ ^[A-Za-z0-9_.+=#-]{1,20}$ ]] || return 0
+  [ -e "$sys/nsid" ] && read -r serial <"$sys/device/serial" &&
+    [[ $serial =~ ^[A-Za-z0-9_.+=#-]{1,20}$ ]] || return 0
   [ "$(<"$sys/nsid")" = 1 ] || suffix=:$(<"$sys/nsid")$suffix
   echo "nvme:$serial$suffix"
 }
+
 # Runs on the server of a drive. Like sp-serve, it judges a file by the device below it.
 medium_of() { # path
   local device sys
-  device=$(if [ -b "$1" ]; then mountpoint -x "$1"; else findmnt -rno MAJ:MIN -T "$1" | tail -n 1; fi)
+  if [ -b "$1" ]; then
+    device=$(mountpoint -x "$1")
+  else
+    device=$(findmnt -rno MAJ:MIN -T "$1" | tail -n 1)
+  fi
   sys=/sys/dev/block/$device
   [ ! -e "$sys/partition" ] || sys+=/..
-  if grep -qsx 1 "$sys/queue/rotational"; then echo hdd; elif [[ -b $1 && -e $sys/nsid ]]; then echo nvme; else echo ssd; fi
+  if grep -qsx 1 "$sys/queue/rotational"; then
+    echo hdd
+  elif [[ -b $1 && -e $sys/nsid ]]; then
+    echo nvme
+  else
+    echo ssd
+  fi
 }
+
 # Two paths of one drive would pass all checks, and fail only when the first one is formatted.
 refuse_twins() { # node
   local path real
   local -A first=()
   for path in ${drives[$1]}; do
     real=$(on "$1" realpath -m "$path") || fail 7 "${address[$1]} does not answer"
-    [ -z "${first[$real]:-}" ] || fail 2 "${name[$1]}: ${first[$real]} and $path are the same drive: name it once"
+    [ -z "${first[$real]:-}" ] ||
+      fail 2 "${name[$1]}: ${first[$real]} and $path are the same drive: name it once"
     first[$real]=$path
   done
 }
+
 print_drive() { # server, its number in sp.toml or 0, path
   local note="# sp-setup: $3 of node $2 is " drive named medium=nvme
-  # When this runs a second time, a direct drive has no path any more, and after a reboot a path may lead to another drive.
-  # So a comment in sp.toml keeps what each one has meant. For --add, an existing path means the drive that it leads to today.
-  if drive=$(grep -sF "$note" /etc/sp/sp.toml | tail -n 1 | tr -d '\r') && [[ -n $direct || $drive != "$note"nvme:* ]] &&
+  # When this runs a second time, a direct drive has no path any more, and after a reboot a path may
+  # lead to another drive. So a comment in sp.toml keeps what each one has meant. For --add, an
+  # existing path means the drive that it leads to today.
+  if drive=$(grep -sF "$note" /etc/sp/sp.toml | tail -n 1 | tr -d '\r') &&
+    [[ -n $direct || $drive != "$note"nvme:* ]] &&
     { [ "$job" = create ] || ! has "$1" "$3"; }; then
     drive=${drive#"$note"}
   elif sp-status --show-config 2>/dev/null | awk -v section="[node.$2.server." -v path="\"$3\"" '
-    /^\[/ { inside = index($0, section) } inside && index($0, path) { found = 1 } END { exit !found }'; then
+    /^\[/ { inside = index($0, section) }
+    inside && index($0, path) { found = 1 }
+    END { exit !found }'; then
     drive=$3,1
   else
     drive=$(call "$1" describe_drive "$3") || fail 7 "${address[$1]} does not answer"
     if [ -n "$direct" ]; then
       named=$(call "$1" direct_name "$3") || fail 7 "${address[$1]} does not answer"
-      if [ -n "$named" ]; then drive=$named,${drive#*,}; else say "${name[$1]}: $3 is no NVMe drive with a plain serial number, and stays with the kernel"; fi
+      if [ -n "$named" ]; then
+        drive=$named,${drive#*,}
+      else
+        say "${name[$1]}: $3 is no NVMe drive with a plain serial number," \
+          "and stays with the kernel"
+      fi
     fi
   fi
   [[ $drive == nvme:* ]] || medium=$(call "$1" medium_of "${drive%,*}")
   echo "drive $3 ${drive/,/ } $medium"
 }
 
-disk_numbers() { planned "drive $1" | awk '{ for (part = 5; part <= NF; part++) print $3 + part - 5 }'; } # node
-# Calls FUNCTION NODE ID PATH for each disk that is not formatted yet, with --parts N for a drive that is still to be split.
+disk_numbers() { # node
+  planned "drive $1" | awk '{ for (part = 5; part <= NF; part++) print $3 + part - 5 }'
+}
+
+# Calls FUNCTION NODE ID PATH for each disk that is not formatted yet, with --parts N for a drive
+# that is still to be split.
 each_new_disk() { # function, node
   local disk drive path paths
   while read -r _ _ disk drive paths; do
@@ -88,28 +121,43 @@ each_new_disk() { # function, node
     done
   done < <(planned "drive $2")
 }
+
 is_made() { # node, id, path
   [ -n "${in_service[$2]:-}" ] ||
-    rows on "$1" sp-disk-scan "$3" 2>/dev/null | awk -F'\t' -v disk="$2" -v id="$id" '$2 == disk && $3 == id { ours = 1 } END { exit !ours }'
+    rows on "$1" sp-disk-scan "$3" 2>/dev/null |
+    awk -F'\t' -v disk="$2" -v id="$id" '$2 == disk && $3 == id { ours = 1 } END { exit !ours }'
 }
+
 check_disk() {
   local code=0
   on "$1" sp-disk-init --cluster "$id" --id "$2" --dry-run "${@:3}" >/dev/null || code=$?
   case $code in
     0) ;;
-    3) fail 3 "${name[$1]} has no drive $3, and nothing was changed. 'sp-disk-init --list' there shows its drives" ;;
-    5) fail 5 "${name[$1]}: $3 is left as it is, and nothing was changed. First make sure with 'sp-disk-init --list' there that it is the drive you mean. Only if nothing uses it and all on it may be lost, empty it with wipefs(8). A disk of an earlier cluster needs 'blkdiscard --zeroout'" ;;
+    3)
+      fail 3 "${name[$1]} has no drive $3, and nothing was changed." \
+        "'sp-disk-init --list' there shows its drives"
+      ;;
+    5)
+      fail 5 "${name[$1]}: $3 is left as it is, and nothing was changed." \
+        "First make sure with 'sp-disk-init --list' there that it is the drive you mean." \
+        "Only if nothing uses it and all on it may be lost, empty it with wipefs(8)." \
+        "A disk of an earlier cluster needs 'blkdiscard --zeroout'"
+      ;;
     255) fail 7 "${address[$1]} does not answer" ;;
     *) fail "$code" "${name[$1]}: $3 cannot become a disk, and nothing was changed" ;;
   esac
 }
+
 make_disk() {
   local options=("${encryption[@]}")
   say "${name[$1]}: formats $3 as disk $2"
-  # Zeros take hours on a large drive. A file needs them, also behind a loop device, and they hide what a drive held before it is encrypted.
-  [ -n "$encrypt" ] || on "$1" sh -c 'test -f "$1" || losetup "$1" >/dev/null 2>&1' sh "$3" || options+=(--sparse)
+  # Zeros take hours on a large drive. A file needs them, also behind a loop device, and they hide
+  # what a drive held before it is encrypted.
+  [ -n "$encrypt" ] || on "$1" sh -c 'test -f "$1" || losetup "$1" >/dev/null 2>&1' sh "$3" ||
+    options+=(--sparse)
   on "$1" sp-disk-init --id "$2" "${options[@]}" "${@:3}" >/dev/null
 }
+
 make_disks() { # node
   has_disks "$1" || return 0
   [ -z "$encrypt" ] || on "$1" sp-encrypt new-secret >&2
@@ -124,9 +172,13 @@ has_all_disks() { # node
   echo "${name[$1]}: these disks are not up: $missing"
   [ -z "$missing" ]
 }
+
 await_disks() { # node, seconds
-  retry "$2" has_all_disks "$1" || fail 6 "$said. See journalctl -u 'sp-*' on the servers, and their firewalls; then run this again"
+  retry "$2" has_all_disks "$1" ||
+    fail 6 "$said. See journalctl -u 'sp-*' on the servers, and their firewalls;" \
+      "then run this again"
 }
+
 fill_groups() {
   local group disks present disk new
   while read -r group disks; do

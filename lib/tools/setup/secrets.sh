@@ -5,10 +5,14 @@ token_file=/etc/sp/token
 need_admin() {
   local role
   role=$(rows sp-token whoami | cut -f2)
-  [ "$role" = admin ] || fail 8 "the token of this node has the role $role, but the job needs admin: run it on a management node"
+  [ "$role" = admin ] ||
+    fail 8 "the token of this node has the role $role, but the job needs admin:" \
+      "run it on a management node"
   token_file=$(setting token_file)
 }
+
 has_named_token() { holds "$1" grep -qs "^[[:space:]\"']*sp_" "$2"; } # computer, file
+
 give_token() { # computer, file, name, options of sp-token create...
   local token code=0
   if has_named_token "$1" "$2"; then
@@ -21,6 +25,7 @@ give_token() { # computer, file, name, options of sp-token create...
   token=$(sp-token rotate "$3" --grace 0s 2>/dev/null) || token=$(sp-token create "${@:3}")
   printf '%s\n' "$token" | put_file "$1" "$2" 077
 }
+
 give_node_tokens() {
   if is_hypervisor "$1"; then
     give_token "$1" "$token_file" "node-$1" --role host --host "$1"
@@ -31,10 +36,18 @@ give_node_tokens() {
 }
 
 # For a step that is refused until all nodes have enrolled their keys.
-insist() { retry 120 "$@" || fail 6 "the cluster runs, but is not hardened yet: $said. See 'sp-security', then run this again"; }
-is_closed() { # point of sp-security(8)
-  sp-security --format=tsv | awk -F'\t' -v point="$1" '$1 == point { print $3; closed = ($2 != "open") } END { exit !closed }'
+insist() {
+  retry 120 "$@" ||
+    fail 6 "the cluster runs, but is not hardened yet: $said." \
+      "See 'sp-security', then run this again"
 }
+
+is_closed() { # point of sp-security(8)
+  sp-security --format=tsv |
+    awk -F'\t' -v point="$1" \
+      '$1 == point { print $3; closed = ($2 != "open") } END { exit !closed }'
+}
+
 harden() {
   local node
   say "requires node keys, TLS and sealed secrets"

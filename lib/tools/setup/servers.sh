@@ -4,30 +4,37 @@
 servers=() other_addresses=() drives=() fault_set=() beacon=() votes=() manages=() planned_nodes=()
 first_unnumbered=10000
 
+server_form='^[0-9A-Fa-f:][0-9A-Fa-f:.]*(\+[0-9A-Fa-f:.]*){0,3}(,/[A-Za-z0-9_./:@+=#-]+){0,99}$'
+
 parse_servers() { # index of the first one in `words`
   local index server list rack=''
   if [ -n "${fault_set_from[${#words[@]}]:-}" ]; then
-    [ "${#fault_set_from[@]}" -eq 1 ] || fail 2 "with several fault sets, write each --fault-set before its servers"
+    [ "${#fault_set_from[@]}" -eq 1 ] ||
+      fail 2 "with several fault sets, write each --fault-set before its servers"
     rack=${fault_set_from[*]}
   fi
   for index in "${!words[@]}"; do
     rack=${fault_set_from[index]:-$rack} server=$((first_unnumbered + index))
     [ "$index" -ge "$1" ] || continue
-    [[ -z $rack || $rack =~ $plain ]] || fail 2 "'$rack' is no name of a fault set: use letters, digits, '_', '-' and '.'"
-    [[ ${words[index]} =~ ^[0-9A-Fa-f:][0-9A-Fa-f:.]*(\+[0-9A-Fa-f:.]*){0,3}(,/[A-Za-z0-9_./:@+=#-]+){0,99}$ && ${words[index]%%[+,]*} == *[.:]* ]] ||
-      fail 2 "'${words[index]}' is no server: write its IP address and the paths of up to 99 disks, with commas between. Join the addresses of up to four networks with '+'"
+    [[ -z $rack || $rack =~ $plain ]] ||
+      fail 2 "'$rack' is no name of a fault set: use letters, digits, '_', '-' and '.'"
+    [[ ${words[index]} =~ $server_form && ${words[index]%%[+,]*} == *[.:]* ]] ||
+      fail 2 "'${words[index]}' is no server: write its IP address and the paths of up to 99" \
+        "disks, with commas between. Join the addresses of up to four networks with '+'"
     IFS=, read -r "address[server]" list <<<"${words[index]}"
     IFS=+ read -r "address[server]" "other_addresses[server]" <<<"${address[server]}"
     servers+=("$server") drives[server]=${list//,/ } fault_set[server]=$rack
   done
 }
+
 meet_servers() {
   local server
   local -A first=()
   for server in "${servers[@]}"; do
     meet "$server"
     [ -z "${first[${name[server]}]:-}" ] ||
-      fail 2 "${first[${name[server]}]} and ${address[server]} are both called ${name[server]}: name a server once, and give each a host name of its own"
+      fail 2 "${first[${name[server]}]} and ${address[server]} are both called ${name[server]}:" \
+        "name a server once, and give each a host name of its own"
     first[${name[server]}]=${address[server]}
   done
 }
@@ -40,9 +47,11 @@ refuse_crossed() { # node, place in its list, subnet there
   for place in "${!ours[@]}"; do
     [[ $place != "$2" && -n ${ours[place]} ]] || continue
     ! grep -qFx "${ours[place]}" <<<"$near" ||
-      fail 2 "${name[$1]} has $3 on network $(($2 + 1)), but this host has that subnet on network $((place + 1)). Give the addresses of all servers in the same order"
+      fail 2 "${name[$1]} has $3 on network $(($2 + 1)), but this host has that subnet on network" \
+        "$((place + 1)). Give the addresses of all servers in the same order"
   done
 }
+
 # The beacon would refuse these only after the disks are formatted.
 check_networks() { # node
   local ip other interface subnet place all
@@ -52,13 +61,15 @@ check_networks() { # node
     ip=${all[place]}
     [ -n "$ip" ] || continue
     read -r _ interface _ subnet _ < <(on "$1" ip -o addr show to "$ip") ||
-      fail 3 "${name[$1]} does not have the address $ip, and nothing was changed. Add the address to an interface first"
+      fail 3 "${name[$1]} does not have the address $ip, and nothing was changed." \
+        "Add the address to an interface first"
     [ "$interface" != lo ] || continue
     for other in "${all[@]}"; do
       [[ -n $other && $other != "$ip" ]] || continue
       ! grep -qFx "$(on "$1" ip -o addr show to "$other" | awk '{ print $4 }')" \
         <<<"$(on "$1" ip -o addr show to "$subnet" | awk '{ print $4 }')" ||
-        fail 2 "${name[$1]} has $subnet and $other in one subnet, and nothing was changed. Give each network its own subnet"
+        fail 2 "${name[$1]} has $subnet and $other in one subnet, and nothing was changed." \
+          "Give each network its own subnet"
     done
     refuse_crossed "$1" "$place" "$subnet"
   done
@@ -69,22 +80,28 @@ print_facts() { # server, its number in sp.toml or 0
   check_networks "$1"
   refuse_twins "$1"
   cores=$(on "$1" nproc)
-  echo "node ${name[$1]} ${address[$1]}${other_addresses[$1]:++}${other_addresses[$1]} $cores ${fault_set[$1]}"
+  echo "node ${name[$1]} ${address[$1]}${other_addresses[$1]:++}${other_addresses[$1]}" \
+    "$cores ${fault_set[$1]}"
   for path in ${drives[$1]}; do print_drive "$1" "$2" "$path"; done
 }
+
 planned() { sed -n "s/^$1 //p" "$stage/plan"; } # the first words of its lines
+
 make_plan() { # verb and arguments of sp-setup-plan
   local node rest
   sp-setup-plan "$@" "$stage/facts" "$stage/sp.toml" >"$stage/plan"
   chmod 644 "$stage/sp.toml"
   while read -r node rest; do
-    read -r 'name[node]' 'address[node]' 'beacon[node]' 'votes[node]' 'manages[node]' 'fault_set[node]' <<<"$rest"
+    read -r 'name[node]' 'address[node]' 'beacon[node]' \
+      'votes[node]' 'manages[node]' 'fault_set[node]' <<<"$rest"
     planned_nodes+=("$node")
     rest=$(planned "drive $node" | cut -d' ' -f2 | sort -u | xargs)
-    [[ ${rest:-4711} == 4711 ]] || say "${name[node]}: its firewall must let the other computers reach TCP $rest"
+    [[ ${rest:-4711} == 4711 ]] ||
+      say "${name[node]}: its firewall must let the other computers reach TCP $rest"
   done < <(planned node)
   while read -r rest; do say "$rest"; done < <(planned remark)
 }
+
 has_disks() { [ -n "$(planned "drive $1")" ]; }
 is_hypervisor() { [[ ${votes[$1]} == no && ${manages[$1]} == no ]] && ! has_disks "$1"; }
 server_units() { planned "drive $1" | awk '!seen[$1]++ { print "sp-serve@" $1 }'; }
@@ -95,4 +112,7 @@ start_node() {
   say "${name[$1]}: starts ${units[*]}"
   on "$1" systemctl enable --quiet --now --no-block "${units[@]}"
 }
-start_recovery_points() { [ "${manages[$1]}" = no ] || on "$1" systemctl enable --quiet --now sp-vcctl.timer; }
+
+start_recovery_points() {
+  [ "${manages[$1]}" = no ] || on "$1" systemctl enable --quiet --now sp-vcctl.timer
+}
