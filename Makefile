@@ -25,7 +25,7 @@ help:
 	@echo "make test       the quick tests: units, commands, some simulator seeds, and two real clusters"
 	@echo "make test-all   all tests (root; make test-rest: only those that make test leaves out)"
 	@echo "make check      style and nearest tests of what you have just changed (SINCE=COMMIT)"
-	@echo "make tidy       the rules of STYLE.md, and linters on the files that have changed since release 0.2.0 (ALL=1: on all)"
+	@echo "make tidy       the rules of STYLE.md, and linters on the files that have changed since the last release (ALL=1: on all)"
 	@echo "make html       the man pages as web pages, into $(BUILD)/html"
 	@echo "make sanitize   clang++ with address and undefined-behaviour sanitizers: build and run the tests (SHORT=1: the quicker unit tests, fuzz inputs and 20 seeds)"
 	@echo "make fuzz       TIME=$(TIME) seconds of search for each fuzz target, with sanitizers (TARGETS=\"NAME...\", KEEP=1 adds to the corpus)"

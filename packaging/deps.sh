@@ -31,7 +31,10 @@ deb=(dpkg-dev "${backup[@]}" "${csi[@]}")
 portable=("${deb[@]}" patchelf)
 rpm=("${portable[@]}" rpm confget libjs-dygraphs)
 format=(git clang-format)
-tidy=(git clang clang-tidy shellcheck mandoc eslint flake8 mypy "${backup[@]}" "${csi[@]}" "${test_libraries[@]}")
+tidy=(
+  clang clang-tidy shellcheck shfmt mandoc eslint node-typescript flake8 mypy
+  "${format[@]}" "${backup[@]}" "${csi[@]}" "${test_libraries[@]}"
+)
 test=(
   doctest-dev git bats bats-assert bats-support bats-file jq curl procps fdisk acl confget shellcheck zstd iproute2 systemd openssh-client
   "${demo[@]}" "${deb[@]}"
@@ -106,7 +109,7 @@ declare -A proof=(
   [nlohmann-json3-dev]=nlohmann/json.hpp [doctest-dev]=doctest/doctest.h [libzstd-dev]=zstd.h
   [libgrpc++-dev]=grpcpp/server.h [libprotobuf-dev]=google/protobuf/message.h [protobuf-compiler]=protoc
   [g++]=${CXX:-c++} [ninja-build]=ninja [e2fsprogs]=mke2fs [util-linux]=setsid [libnbd-bin]=nbdcopy [procps]=pgrep [acl]=setfacl [dpkg-dev]=dpkg-shlibdeps
-  [iproute2]=ip [systemd]=systemd-analyze [openssh-client]=ssh-keygen
+  [iproute2]=ip [systemd]=systemd-analyze [openssh-client]=ssh-keygen [node-typescript]=tsc
 )
 can_go_without() { # package
   local sign=${proof[$1]:-$1}

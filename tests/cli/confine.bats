@@ -4,7 +4,7 @@ load helper
 uuid=11111111-2222-3333-4444-555555555555
 setup() {
   command -v xmllint >/dev/null || skip "needs xmllint"
-  cd -P "$BATS_TEST_TMPDIR"
+  cd -P "$BATS_TEST_TMPDIR" || return
   mkdir -p bin hooks/qemu.d vhost-{byid,sockets}
   export PATH=$PWD/bin:$PATH SP_CONFINE_DIR=$PWD/state SP_CONFINE_PROFILES=$PWD
   for folder in bin hooks/qemu.d; do ln -s "$SP_SOURCE/cmd/sp-confine.sh" $folder/sp-confine; done

@@ -2,7 +2,7 @@
 load helper
 
 setup() {
-  cd "$BATS_TEST_TMPDIR"
+  cd "$BATS_TEST_TMPDIR" || return
   for program in bash sort awk grep id cmake ninja make pkg-config c++; do ln -s "$(realpath "$(command -v "$program")")" "$program"; done
 }
 

@@ -3,7 +3,7 @@ load helper
 
 setup() {
   unshare --mount true || skip "needs root"
-  cd "$BATS_TEST_TMPDIR"
+  cd "$BATS_TEST_TMPDIR" || return
   mkdir -p etc/systemd/system bin
   cp -a /etc/alternatives etc/
   for program in getent systemd-sysusers systemd-tmpfiles systemctl; do ln -s /bin/true "bin/$program"; done

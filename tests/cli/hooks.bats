@@ -3,7 +3,7 @@
 load helper
 
 setup() {
-  cd "$BATS_TEST_TMPDIR"
+  cd "$BATS_TEST_TMPDIR" || return
   mkdir -p bin nodes/own/qemu-server
   ln -s nodes/own/qemu-server qemu-server
   echo '{"cluster":{"name":"rome"}}' >.members

@@ -11,7 +11,7 @@ setup_file() {
   for file in "$OUT"/*.deb; do dpkg-deb -x "$file" "$OUT/deb"; done
 }
 setup() {
-  cd "$BATS_FILE_TMPDIR"
+  cd "$BATS_FILE_TMPDIR" || return
   [ -d rpm ] || skip "the portable packages are built on Debian 12"
   check_symbols=$SP_SOURCE/packaging/portable/check-symbols.sh
 }

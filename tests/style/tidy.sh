@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # make tidy: the rules of STYLE.md that a program can check. Prints each fault with what to do instead; exit 1 when there is one.
 # The rules on text and structure cover the whole tree. Linters and compilers cover the files that are new or changed since the commit SINCE, by
-# default release 0.2.0. ALL=1 lets them cover all files, and also runs clang-tidy in depth over all of lib and cmd.
+# default the last release. ALL=1 lets them cover all files, and also runs clang-tidy in depth over all of lib and cmd.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 build=${BUILD:-build}
@@ -17,7 +17,8 @@ unmatched=$(mktemp)
 trap 'rm -f "$unmatched"' EXIT
 listed() { git ls-files --cached --others --exclude-standard "$@"; }
 all_files=$(listed)
-since=${SINCE:-398680a0}
+readonly last_release=341bb38b # 0.3.0
+since=${SINCE:-$last_release}
 [ -z "${ALL:-}" ] || since=''
 changed_files=$(tests/style/changed.sh "$since") || exit 1
 only_changed() { grep -xFf <(echo "$changed_files"); }
@@ -227,9 +228,6 @@ while read -r difference; do fault "lib/platform/base/probes.def: $difference"; 
 while read -r difference; do fault "lib/platform/io/buggify.def: $difference"; done < <(named_alike lib/platform/io/buggify.def SP_POINT SP_BUGGIFY)
 
 # --- shell ------------------------------------------------------------------------------------------
-while read -r script; do
-  shellcheck -S warning "$script" >/dev/null || fault "$script: shellcheck -S warning $script"
-done < <(sources '*.sh' '.ci/run' | only_changed)
 while read -r place; do
   fault "$place: set -e ignores a failure of '! A', and of A in 'A && B': add '|| fail ...', or write two commands"
 done < <(sources 'tests/*.sh' 'tests/*.bats' 'tests/*.bash' '.ci/run' | xargs awk -f tests/style/idle_checks.awk)
@@ -256,7 +254,7 @@ while read -r text; do fault "$text"; done < <(
 while read -r file; do
   [ -e "$file" ] || fault "tests/style/older_sources.txt: $file does not exist: remove the line, or write the path that the file was moved to"
 done < <(grep -v '^#' tests/style/older_sources.txt)
-SINCE=$since tests/style/tidy_scripts.sh || fault "eslint, flake8 or mypy: see above"
+SINCE=$since tests/style/lint.sh || fault "tests/style/lint.sh: see above"
 
 # --- clang-tidy -------------------------------------------------------------------------------------
 SINCE=$since tests/style/tidy_newer.sh || fault "clang-tidy: see above"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # tidy_newer.sh [FILE...]: clang-tidy over these C++ files, or over all that tests/style/older_sources.txt does not list. Exit 1 on a fault.
-# SINCE=COMMIT: only those that have changed since then.
+# SINCE=COMMIT: only those that have changed since then, and the sources that use a changed header.
 # It needs no build and no history. Parsing headers is most of the time, so the files of a folder are checked as one unit.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
@@ -16,6 +16,20 @@ newer_files() {
   else
     find lib cmd tests -name '*.h' -o -name '*.cc'
   fi | grep -vxFf tests/style/older_sources.txt || true
+}
+
+# The analyzer reaches the code of a header only through calls, and a template only where it is used.
+with_users_of_headers() {
+  local file
+  while read -r file; do
+    echo "$file"
+    [[ -n ${SINCE:-} && $file == *.h ]] || continue
+    if [ -e "${file%.h}.cc" ]; then
+      echo "${file%.h}.cc"
+    else
+      grep -rlF --include='*.cc' "#include \"${file#*/}\"" lib cmd tests
+    fi
+  done | grep -vxFf tests/style/older_sources.txt || true
 }
 
 run_clang_tidy() { # files of one folder
@@ -52,7 +66,7 @@ check_unit() { # files of one folder
 export -f run_clang_tidy check_unit
 
 # One line for each unit. A command has its own main(), and so is a unit by itself.
-if [ $# -gt 0 ]; then printf '%s\n' "$@"; else newer_files; fi | sort |
+if [ $# -gt 0 ]; then printf '%s\n' "$@"; else newer_files | with_users_of_headers; fi | sort -u |
   while read -r file; do
     if [ ! -e "$file" ]; then continue; elif grep -q '^int main(' "$file"; then echo "$file $file"; else echo "${file%/*} $file"; fi
   done |

@@ -22,7 +22,7 @@ import { h, update } from './dom.js';
 import { Mistake } from './input.js';
 import { commands, place } from './parts.js';
 
-const element = document.getElementById('dialog');
+const element = /** @type {HTMLDialogElement} */ (document.getElementById('dialog'));
 let shown = null;  // {change, values, busy, complaint}
 let outcome = null;  // {tone, text, path}
 
@@ -33,6 +33,7 @@ function open(change) {
   redraw();
   element.showModal();
   // A second Enter must not confirm a warning.
+  /** @type {HTMLInputElement} */
   const first = element.querySelector(planOf(shown).plan?.warning ? '#field-confirmation, #cancel' : 'input, select, #cancel');
   first.focus();
   if (first.type === 'text') first.select();

@@ -23,7 +23,7 @@ export function readBytes(field, text) {
     throw new Mistake(field, 'Enter a number with a unit, such as 500M, 20G or 1.5T.');
   }
   const [, number, letter = ''] = match;
-  const bytes = Math.ceil(number * 1024 ** sizeLetters.indexOf(letter.toUpperCase()));
+  const bytes = Math.ceil(Number(number) * 1024 ** sizeLetters.indexOf(letter.toUpperCase()));
   if (!Number.isSafeInteger(bytes)) throw new Mistake(field, `${match[0]} is too large.`);
   return bytes;
 }
@@ -38,7 +38,7 @@ export function readSize(field, text) {
 // The shortest text that means exactly this number of bytes, to `readBytes` and to the commands.
 export function exactSize(bytes) {
   if (bytes === 0) return '0';
-  const power = sizeLetters.findLastIndex((_, at) => bytes % 1024 ** at === 0);
+  const power = sizeLetters.map((_, at) => bytes % 1024 ** at).lastIndexOf(0);
   return `${bytes / 1024 ** power}${sizeLetters[power] || 'B'}`;
 }
 
@@ -55,7 +55,7 @@ export function readDuration(field, text) {
   const match = /^([1-9]\d{0,8}) *(s|m|min|h|d)$/.exec(text.trim());
   if (!match) throw new Mistake(field, 'Enter a whole number with a unit, such as 30m, 2h or 1d.');
   const [, number, unit] = match;
-  return [number * { s: 1, m: 60, min: 60, h: 3600, d: 86400 }[unit], number + unit];
+  return [Number(number) * { s: 1, m: 60, min: 60, h: 3600, d: 86400 }[unit], number + unit];
 }
 
 // Words of the form NAME=VALUE, as pairs.
