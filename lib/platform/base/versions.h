@@ -14,7 +14,7 @@ namespace sp {
 
 struct Versions {
   uint8_t protocol_least = 1, protocol_newest = 12;
-  uint32_t feature_level_newest = 10;
+  uint32_t feature_level_newest = 11;
   uint16_t disk_minor_newest = 3;
   bool operator==(const Versions&) const = default;
 };
