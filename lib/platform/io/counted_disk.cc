@@ -2,12 +2,17 @@
 
 #include <algorithm>
 #include <bit>
+#include <deque>
 #include <utility>
 #include <vector>
+
+#include "platform/io/read_window.h"
 
 namespace sp::io {
 
 namespace {
+
+constexpr size_t bytes_as_one_command = 256U << 10;
 
 class CountedDisk final : public Disk {
  public:
@@ -18,24 +23,26 @@ class CountedDisk final : public Disk {
   uint32_t alignment() const override { return disk_->alignment(); }
   DiskTraits traits() const override { return disk_->traits(); }
   void read(uint64_t offset, MutableBytes into, DiskDone done) override {
-    ++counts_->reads;
-    counts_->bytes_read += into.size();
-    disk_->read(offset, into, timed(std::move(done)));
+    if (offset >= counts_->windowed_from && !window_.has_place())
+      return held_.push_back({offset, into, std::move(done)});
+    start_read(offset, into, std::move(done));
   }
   void write(uint64_t offset, Bytes from, DiskDone done) override {
     ++counts_->writes;
     counts_->bytes_written += from.size();
-    disk_->write(offset, from, timed(std::move(done)));
+    disk_->write(offset, from, timed(std::move(done), from.size()));
   }
   void write_gathered(uint64_t offset, std::span<const Bytes> pieces, Durable durable,
                       DiskDone done) override {
     ++counts_->writes;
-    counts_->bytes_written += total_bytes(pieces);
-    disk_->write_gathered(offset, pieces, durable, timed(std::move(done)));
+    const size_t bytes = total_bytes(pieces);
+    counts_->bytes_written += bytes;
+    if (clock_ != nullptr) window_.write_begins(clock_->recent());
+    disk_->write_gathered(offset, pieces, durable, timed(std::move(done), bytes));
   }
   void flush(DiskDone done) override {
     ++counts_->flushes;
-    disk_->flush(timed(std::move(done)));
+    disk_->flush(timed(std::move(done), 0));
   }
   void discard(uint64_t offset, uint64_t size, DiskDone done) override {
     ++counts_->discards;
@@ -49,6 +56,13 @@ class CountedDisk final : public Disk {
     Instant begun;
     Call* older = nullptr;  // of those in flight
     Call* newer = nullptr;
+    size_t bytes = 0;
+    bool is_windowed = false;
+  };
+  struct HeldRead {
+    uint64_t offset = 0;
+    MutableBytes into;
+    DiskDone done;
   };
 
   // What the disk beneath has of a call. When it drops that, the call's own completion goes, too:
@@ -69,7 +83,14 @@ class CountedDisk final : public Disk {
     Call* call_;
   };
 
-  DiskDone timed(DiskDone done) {
+  void start_read(uint64_t offset, MutableBytes into, DiskDone done) {
+    ++counts_->reads;
+    counts_->bytes_read += into.size();
+    disk_->read(offset, into,
+                timed(std::move(done), into.size(), offset >= counts_->windowed_from));
+  }
+
+  DiskDone timed(DiskDone done, size_t bytes, bool is_windowed = false) {
     if (clock_ == nullptr) return done;
     if (free_.empty()) {
       calls_.push_back(std::make_unique<Call>());
@@ -79,11 +100,14 @@ class CountedDisk final : public Disk {
     free_.pop_back();
     call->done = std::move(done);
     call->begun = clock_->now();
+    call->bytes = bytes;
+    call->is_windowed = is_windowed;
+    if (is_windowed) window_.read_begins();
     call->newer = nullptr;
     call->older = newest_;
     (newest_ != nullptr ? newest_->newer : oldest_) = call;
     newest_ = call;
-    if (counts_->in_flight++ == 0) busy_since_ = counts_->oldest = call->begun;
+    if (counts_->in_flight++ == 0) counts_->busy_counted = counts_->oldest = call->begun;
     return Ticket(*this, call);
   }
 
@@ -92,10 +116,15 @@ class CountedDisk final : public Disk {
     (call->older != nullptr ? call->older->newer : oldest_) = call->newer;
     (call->newer != nullptr ? call->newer->older : newest_) = call->older;
     DiskCounts& counts = *counts_;
-    if (--counts.in_flight == 0) counts.busy += now - busy_since_;
-    if (oldest_ != nullptr) counts.oldest = oldest_->begun;
+    --counts.in_flight;
+    counts.busy += now - std::exchange(counts.busy_counted, now);
+    if (call->older == nullptr) counts.oldest = now;
     ++counts.ended[DiskCounts::place_of(now - call->begun)];
+    counts.work += 1 + call->bytes / bytes_as_one_command;
     counts.errors += status.ok() ? 0 : 1;
+    if (call->is_windowed) window_.read_ends(call->begun, now);
+    for (; !held_.empty() && window_.has_place(); held_.pop_front())
+      start_read(held_.front().offset, held_.front().into, std::move(held_.front().done));
     free_.push_back(call);
     call->done.call_once(Status(status));  // the disk may be gone after it
   }
@@ -106,7 +135,8 @@ class CountedDisk final : public Disk {
   std::vector<Call*> free_;
   Call* oldest_ = nullptr;
   Call* newest_ = nullptr;
-  Instant busy_since_;
+  ReadWindow window_;
+  std::deque<HeldRead> held_;
   std::unique_ptr<Disk> disk_;  // destroyed first: its completions point to the calls
 };
 

@@ -1,5 +1,6 @@
 // CountedDisk: a Disk that counts what is asked of it, and with a clock also how long that takes:
-// for statistics, and for whoever judges the device. Passes everything on; costs one indirect call.
+// for statistics, and for whoever judges the device. It costs one indirect call. On request it
+// keeps reads back while the drive has enough of them (io/read_window.h); that time is not counted.
 #pragma once
 #include <array>
 #include <cstdint>
@@ -17,10 +18,16 @@ struct DiskCounts {
 
   // Of reads, writes and flushes, with a clock only.
   uint64_t errors = 0;
+  uint64_t work = 0;  // one for each that has ended, and one for each 256 KiB of it
   uint64_t in_flight = 0;
-  Instant oldest;                     // when the oldest of those in flight began
-  Duration busy{};                    // with any of them in flight
+  // When the oldest of those in flight became the oldest. So a queue alone does not make it old.
+  Instant oldest;
+  Duration busy{};  // with any of them in flight, up to busy_counted
+  Instant busy_counted;
   std::array<uint32_t, 128> ended{};  // [i]: by how long they took, see time_of
+
+  // Set by the user of the disk: reads from this offset on keep to the window. It needs a clock.
+  uint64_t windowed_from = UINT64_MAX;
 
   // The shortest time that is counted at this place; four places for each doubling.
   static Duration time_of(size_t place);

@@ -323,8 +323,9 @@ void SimDisks::State::issue(Operation* operation) {
   if (operation->kind != Kind::discard && options.bytes_per_second > 0) {
     const double transfer_ns =
         static_cast<double>(operation->size) * 1e9 / options.bytes_per_second;
-    start = medium.transfer_free_ns =
-        std::max(start, medium.transfer_free_ns) + static_cast<int64_t>(transfer_ns);
+    start = medium.transfer_free_ns = std::max(start, medium.transfer_free_ns) +
+                                      static_cast<int64_t>(transfer_ns) +
+                                      options.command_time.count();
   }
   const int64_t base = (is_flush ? options.flush_base : options.latency_base).count();
   operation->event = core.schedule(operation->disk->host(), SimEvent::disk,
@@ -564,9 +565,9 @@ bool SimDisks::hampered(const std::string& path) const {
   const SimDiskOptions& should = state_->defaults;
   return medium.dead || medium.crash_reached || medium.stalled_until_ns > state_->core.now_ns() ||
          is.latency_base > should.latency_base || is.latency_mean > should.latency_mean ||
-         is.stall > should.stall || is.space_bytes < should.space_bytes ||
-         is.read_error > should.read_error || is.write_error > should.write_error ||
-         is.flush_error > should.flush_error;
+         is.command_time > should.command_time || is.stall > should.stall ||
+         is.space_bytes < should.space_bytes || is.read_error > should.read_error ||
+         is.write_error > should.write_error || is.flush_error > should.flush_error;
 }
 
 bool SimDisks::crash_point_reached(const std::string& path) const {

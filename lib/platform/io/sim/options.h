@@ -22,6 +22,8 @@ struct SimDiskOptions {
   double tail_probability = 0.001;
   double tail_factor = 50;
   double bytes_per_second = 2e9;
+  // The drive serves one command at a time, in order, and each takes this long plus its transfer.
+  Duration command_time{};
 
   double read_error = 0;
   double write_error = 0;
