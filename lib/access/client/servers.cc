@@ -7,6 +7,7 @@
 #include "cluster/wire/handshake.h"
 #include "cluster/wire/networks.h"
 #include "platform/base/limits.h"
+#include "platform/base/planted.h"
 #include "platform/base/probe.h"
 
 namespace sp::client {
@@ -167,6 +168,7 @@ void Servers::received(Link& link, wire::Message message) {
     return;
   Slot& slot = link.slots[index];
   slot.used = false;
+  if (link.heard - slot.since >= limits::request_timeout / 2) link.answered_late = link.heard;
   Reply reply = std::move(slot.reply);
   link.free_slots.push_back(index);
   pump(link);
@@ -230,10 +232,11 @@ void Servers::map_changed(const map::Map& map) {
 void Servers::tick() {
   tick_timer_.arm(tick_interval, [this] { tick(); });
   const io::Instant now = host_.clock.now();
-  for (auto& [id, link] : links_) {
+  for (auto& entry : links_) {
+    Link* const link = entry.second.get();
     const bool overdue = std::any_of(link->slots.begin(), link->slots.end(), [&](const Slot& slot) {
-      return slot.used && (now - slot.since >= limits::request_timeout ||
-                           SP_BUGGIFY(client_gives_up_early, host_));
+      return slot.used &&
+             (is_overdue(*link, slot, now) || SP_BUGGIFY(client_gives_up_early, host_));
     });
     link->is_loaded = false;
     const bool silent = is_silent(*link);
@@ -244,6 +247,15 @@ void Servers::tick() {
     }
     if (link->by && now >= link->direct_next && !link->attempt) try_directly(*link);
   }
+}
+
+// A server that answers other old requests works through a queue. Asking again would only add to
+// that queue, until no request is answered in time any more.
+bool Servers::is_overdue(const Link& link, const Slot& slot, io::Instant now) {
+  constexpr io::Duration queued_max = 10 * limits::request_timeout;
+  const bool counts_queue = !SP_PLANTED_BUG(client_repeats_queued_requests);
+  const io::Instant since = counts_queue ? std::max(slot.since, link.answered_late) : slot.since;
+  return now - since >= limits::request_timeout || now - slot.since >= queued_max;
 }
 
 // It owes answers, or hands on those of another server, and has not said a word for long, even when

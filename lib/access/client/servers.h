@@ -2,7 +2,7 @@
 //
 // A request ends exactly once, in a later turn: with the reply, or with an Error when the
 // connection could not be made or was lost, also because the server left some request unanswered
-// for limits::request_timeout; the outcome is then unknown and the owner asks again wherever the
+// for too long (is_overdue); the outcome is then unknown and the owner asks again wherever the
 // map says. At most limits::client_window_per_server requests are in flight to one server; the rest
 // waits, and the volumes take turns. Requests are never repeated here.
 //
@@ -77,6 +77,7 @@ class Servers {
     bool ready = false;
     bool is_loaded = false;     // too much for direct writes, at some time since the last tick
     io::Instant heard, pinged;  // it, last; the latter before the former: it owes no pong
+    io::Instant answered_late{INT64_MIN / 2};  // a request, after half of limits::request_timeout
     // Not directly before this, as that has failed; and how long that is each time.
     io::Instant direct_next{INT64_MIN / 2}, direct_since{INT64_MAX};
     io::Duration direct_pause{};
@@ -102,6 +103,7 @@ class Servers {
   void send(Link& link, Waiting request);
   void refuse(Link& link, Waiting request);
   void tick();
+  static bool is_overdue(const Link& link, const Slot& slot, io::Instant now);
   bool is_silent(Link& link);
   // servers_detours.cc
   void direct_failed(Link& link, const Error& why);

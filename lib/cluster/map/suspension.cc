@@ -12,6 +12,12 @@ bool is_suspended(const Map& map, DiskId disk) {
   return care != map.disk_care.end() && care->second.suspended;
 }
 
+bool is_following(const Map& map, DiskId disk) {
+  if (!is_suspended(map, disk)) return false;
+  const Service* const server = map.server_of(disk);
+  return server != nullptr && server->up;
+}
+
 std::chrono::minutes suspension_time(const DiskCare& care) {
   constexpr uint32_t doublings_max = 10;
   return std::chrono::minutes(1 << std::min(care.suspensions - 1, doublings_max));

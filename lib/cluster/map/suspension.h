@@ -1,7 +1,7 @@
 // Suspension: a disk that is slow, or fails again and again, stays out of use for a growing time,
-// unless it is needed. Servers find slow disks (storage/serve/slow_copies.h), and the leading
-// beacon finds flapping ones (consensus/beacon/flapping.h). Both propose TakeDiskOut with
-// `suspend`. The disk's own server ends the suspension (storage/serve/disk_guard.h). Pure.
+// unless it is needed. Any server proposes TakeDiskOut with `suspend` (storage/serve/copy_judge.h).
+// The disk is down, but follows its sets in the background (storage/upkeep/joiner.h). Its own
+// server ends the suspension (storage/serve/disk_guard.h). Pure.
 #pragma once
 #include <chrono>
 #include <string>
@@ -13,6 +13,8 @@ namespace sp::map {
 constexpr uint32_t level_of_suspension = 10;
 
 bool is_suspended(const Map& map, DiskId disk);
+// It is suspended, and its server is up.
+bool is_following(const Map& map, DiskId disk);
 
 // How long the disk has to stay out at least.
 std::chrono::minutes suspension_time(const DiskCare& care);

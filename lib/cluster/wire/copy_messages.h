@@ -124,6 +124,7 @@ struct RecoverObject {  // the primary's decided state of one object, and the co
   std::vector<RecoverBlock> blocks;
   std::vector<uint16_t> carried;
   bool last = false;  // nothing more to come: the copy notes complete_to
+  // From protocol version 12 on also without `last` and an object: it notes that, and recovers on.
   Version complete_to;
   // The copy refuses to let its disk grow beyond this. 0: no limit. From protocol version 11 on.
   uint64_t blocks_used_max = 0;

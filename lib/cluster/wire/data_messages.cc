@@ -3,6 +3,7 @@
 #include "cluster/wire/block_messages.h"
 #include "cluster/wire/codec.h"
 #include "cluster/wire/direct_messages.h"
+#include "cluster/wire/drive_state_messages.h"
 #include "cluster/wire/inspect_messages.h"
 #include "cluster/wire/lost_messages.h"
 #include "cluster/wire/usage_messages.h"
@@ -157,6 +158,9 @@ SP_BODY(ListLost) {
 }
 
 SP_BODY(ListLostReply) { c(m.ok), c(m.object), c.list(m.blocks, limits::blocks_per_object); }
+
+SP_BODY(AskDriveState) { c(m.disk); }
+SP_BODY(DriveStateReply) { c.ranged(m.state, 1, static_cast<uint64_t>(DriveState::loaded)); }
 
 SP_BODY(InspectCopy) {
   c.ranged(m.what, 1, static_cast<uint64_t>(Inspection::blocks));

@@ -119,7 +119,7 @@ struct NodeReport {             // of a node as a whole, with the report of its 
   NetworkNews networks{};       // from protocol version 10 on
   bool is_stuck = false;        // it does not store the agreed log; from protocol version 11 on
   FileSystemSpace state_dir{};  // likewise
-  SickDisks flapping{};         // likewise
+  SickDisks flapping{};         // likewise; only a leader of release 0.3.0 names any
 };
 struct ServiceReport {
   ServiceId service;

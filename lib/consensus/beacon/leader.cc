@@ -104,7 +104,6 @@ void Leader::tick() {
   splice_layers();
   keep_time();
   watch_nodes();
-  suspend_flapping_disks();
   keep_nodes();
   keep_members();
 }

@@ -21,7 +21,6 @@
 #include "cluster/map/layer_index.h"
 #include "consensus/beacon/cluster_clock.h"
 #include "consensus/beacon/consensus.h"
-#include "consensus/beacon/flapping.h"
 #include "consensus/beacon/peers.h"
 
 namespace sp::beacon {
@@ -83,7 +82,6 @@ class Leader {
     wire::NetworkNews networks;
     LogWatch log;
     wire::FileSystemSpace state_dir;
-    wire::SickDisks flapping;
   };
   struct LeaseAsk {
     NodeId node = 0;
@@ -164,7 +162,6 @@ class Leader {
   void keep_empty(GroupId group, std::vector<VolumeId>& layers) const;
   // leader_members.cc
   void watch_nodes();
-  void suspend_flapping_disks();
   void keep_nodes();
   std::vector<map::Node> wanted_nodes() const;
   void keep_members();
@@ -228,8 +225,6 @@ class Leader {
   io::Instant members_changed_{INT64_MIN}, handed_over_{INT64_MIN}, put_nodes_at_{INT64_MIN};
   uint64_t leave_index_ = 0;  // of the log, when a voter was first seen to leave; 0: none leaves
   ClusterClock clock_;        // goes on from one leadership to the next
-  Flapping flapping_;         // likewise
-  io::Instant flapping_next_{INT64_MIN};
 };
 
 // The longest that a lease can last on our clock, counted from the arrival of the request for it.

@@ -173,7 +173,6 @@ Leader::Verdict Leader::admit(Held& held) {
     return Verdict::refused;
   }
   if (must_wait(held)) return Verdict::wait;
-  if (!held.forward.gone) flapping_.note(consensus_.state().map(), held.command, host_.clock.now());
   const uint64_t tag = ++last_tag_;
   if (const auto* down = held.command.get_if<map::NodeDown>())
     departing_[key] = {down->node, std::nullopt, tag};

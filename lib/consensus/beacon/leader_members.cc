@@ -1,7 +1,6 @@
 // Nodes and members: who is silent, who is new, who may vote.
 #include <algorithm>
 
-#include "cluster/map/suspension.h"
 #include "consensus/beacon/leader.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -46,27 +45,6 @@ void Leader::watch_nodes() {
       watch.proposed = now;
       events_.propose(map::NodeUp{id});
     }
-  }
-}
-
-void Leader::suspend_flapping_disks() {
-  const io::Instant now = host_.clock.now();
-  if (now < flapping_next_ || SP_PLANTED_BUG(leader_keeps_flapping_disk)) return;
-  flapping_next_ = now + propose_again_after;
-  for (auto& [id, watch] : nodes_) watch.flapping = {};
-  const map::Map& map = consensus_.state().map();
-  int proposals_left = 8;  // each looks at all sets
-  for (const DiskId disk : flapping_.disks(map, now)) {
-    std::vector<DiskId>& named = nodes_[map.disks.at(disk).server.node].flapping.disks;
-    if (named.size() < wire::report_disks_max) named.push_back(disk);
-    if (proposals_left == 0 || map.cluster.feature_level < map::level_of_suspension ||
-        !map::why_not_suspended(map, disk).empty())
-      continue;
-    --proposals_left;
-    events_.propose(map::TakeDiskOut{.disk = disk,
-                                     .why = "it, its server or its node fails again and again",
-                                     .now_ms = host_.clock.wall_ms(),
-                                     .suspend = true});
   }
 }
 

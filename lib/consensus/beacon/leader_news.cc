@@ -50,7 +50,6 @@ wire::ServiceReport Leader::report_of_node(NodeId node, const NodeWatch& watch) 
   report.node.networks = watch.networks;
   report.node.is_stuck = watch.log.is_stuck;
   report.node.state_dir = watch.state_dir;
-  report.node.flapping = watch.flapping;
   if (node == options_.self)
     report.node.dates_wait_ms = static_cast<uint64_t>(
         std::chrono::duration_cast<std::chrono::milliseconds>(clock_.waits(now)).count());

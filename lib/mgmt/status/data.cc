@@ -189,9 +189,29 @@ void find_unreachable(const map::Map& map, const Reports& reports, Findings& fin
                   fmt::format("{} cannot reach {}", some_of(who, 3), service_text(peer)));
 }
 
+// Empty if none of these sets has a copy that is being resynced.
+std::string resync_text(const map::Map& map, const Reports& reports,
+                        const std::vector<SetId>& sets) {
+  std::set<DiskId> disks;
+  size_t count = 0;
+  for (const SetId id : sets) {
+    const std::vector<DiskId>& recovering = map.sets.at(id).recovering;
+    disks.insert(recovering.begin(), recovering.end());
+    count += recovering.empty() ? 0 : 1;
+  }
+  if (disks.empty()) return "";
+  uint64_t objects = 0;
+  for (const auto& service : reports)
+    for (const wire::TaskReport& task : service.report.tasks)
+      if (disks.contains(task.disk)) objects += task.objects_all - task.objects_completed;
+  return fmt::format("; a resync of {} is running, with {} and at least {} objects of 4 MiB left",
+                     disks_text(disks), count_text(count), objects);
+}
+
 }  // namespace
 
-void put_sets(Json& json, const map::Map& map, int64_t now_ms, Findings& findings) {
+void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
+              Findings& findings) {
   uint64_t all = 0, degraded = 0, missed = 0, recovering = 0, migrating = 0, waiting = 0;
   std::vector<SetId> below;
   SetTroubles troubles(map);
@@ -235,7 +255,7 @@ void put_sets(Json& json, const map::Map& map, int64_t now_ms, Findings& finding
         fmt::format("{} disk sets have fewer than min_copies: writes wait, and reads that could be "
                     "stale, unless {} accepts that risk; bring a copy back{}{}",
                     below.size(), command, missing.empty() ? "" : ", of " + disks_text(missing),
-                    volumes_of_sets(map, below)));
+                    resync_text(map, reports, below) + volumes_of_sets(map, below)));
   }
   if (missed > 0)
     findings.warn(FindingCode::copies_missing,

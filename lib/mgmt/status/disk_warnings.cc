@@ -80,7 +80,7 @@ void find_sick(const map::Map& map, const std::vector<member::ServiceReport>& re
   std::map<DiskId, const char*> sick;
   for (const auto& service : reports) {
     for (const DiskId disk : service.report.news.slow.disks)
-      sick[disk] = "answers far more slowly than the other copies";
+      sick[disk] = "answers far more slowly than the other copies, or fails again and again";
     for (const DiskId disk : service.node.flapping.disks) sick[disk] = "fails again and again";
   }
   for (const auto& [disk, what] : sick) {

@@ -32,7 +32,8 @@ void find_why_no_quorum(const map::Map& map, const Result<Reports>& reports, Fin
 std::string with_disks(const map::Map& map, const std::function<bool(const map::Disk&)>& chosen);
 FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, Findings& findings);
 // status/data.cc
-void put_sets(Json& json, const map::Map& map, int64_t now_ms, Findings& findings);
+void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
+              Findings& findings);
 void put_waiting(Json& json, const map::Map& map, const Reports& reports, const FullDisks& full,
                  Findings& findings);
 // status/bands.cc

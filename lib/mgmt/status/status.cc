@@ -199,7 +199,7 @@ Findings put_parts(Json& json, Context& context, const Result<Reports>& reports)
   const FullDisks full = put_disks(json, map, known, findings);
   const DriveStates drives(map, known);
   drives.put_summary(json);
-  put_sets(json, map, now_ms, findings);
+  put_sets(json, map, known, now_ms, findings);
   put_bands(json, map, known, now_ms, findings);
   put_volumes(json, map);
   put_tasks(json, map, known);

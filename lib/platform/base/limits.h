@@ -138,7 +138,7 @@ constexpr auto lease_length = 600ms;
 constexpr double clock_drift_max = 0.02;  // rate difference between two clocks that leases survive
 constexpr auto node_silent_after = 1000ms;  // a node not heard of for so long is declared down
 constexpr auto copy_timeout =
-    1000ms;  // a copy that has not acknowledged for so long is complained of
+    1000ms;  // a copy without progress for so long is evicted (serve/copy_judge.h)
 constexpr auto connect_timeout = 1000ms;
 constexpr auto reconnect_backoff_min = 10ms;
 constexpr auto reconnect_backoff_max = 500ms;

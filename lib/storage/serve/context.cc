@@ -2,6 +2,7 @@
 
 #include "cluster/map/kept_copies.h"
 #include "cluster/map/striping.h"
+#include "cluster/map/suspension.h"
 #include "platform/base/planted.h"
 #include "storage/serve/column_reader.h"
 #include "storage/serve/columns.h"
@@ -11,6 +12,25 @@ namespace sp::serve {
 // Less than store::lazy_delay, after which a store writes down what was decided: else a write after
 // which nothing comes would cost one flush more.
 constexpr auto decided_delay = std::chrono::milliseconds(10);
+
+namespace {
+
+// Null unless the cluster knows this very process, and has this very disk with it.
+const map::Disk* own_row(const Context& context, DiskId id) {
+  const map::Map& map = context.map();
+  const auto service = map.services.find(context.self.service);
+  if (service == map.services.end() || !service->second.up ||
+      service->second.start_id != context.self.start_id)
+    return nullptr;
+  const auto row = map.disks.find(id);
+  if (row == map.disks.end() || row->second.server != context.self.service) return nullptr;
+  const auto ours = context.disks.find(id);
+  const bool is_same = ours != context.disks.end() && (ours->second->uuid == row->second.uuid ||
+                                                       SP_PLANTED_BUG(serve_believes_disk_by_id));
+  return is_same ? &row->second : nullptr;
+}
+
+}  // namespace
 
 void Decisions::arm() {
   if (timer_.armed()) return;
@@ -32,17 +52,19 @@ Context::Context(io::Host& host_, member::Member& member_, const wire::ClusterKe
 
 Context::~Context() = default;
 
+int64_t Context::time_ms() const {
+  const int64_t agreed = member.time().now_ms;
+  return agreed > 0 ? agreed : host.clock.wall_ms();
+}
+
 bool Context::holds(DiskId id) const {
-  const auto service = map().services.find(self.service);
-  if (service == map().services.end() || !service->second.up ||
-      service->second.start_id != self.start_id)
-    return false;
-  const auto row = map().disks.find(id);
-  if (row == map().disks.end() || !row->second.up || row->second.server != self.service)
-    return false;
-  const auto ours = disks.find(id);
-  return ours != disks.end() &&
-         (ours->second->uuid == row->second.uuid || SP_PLANTED_BUG(serve_believes_disk_by_id));
+  const map::Disk* const row = own_row(*this, id);
+  return row != nullptr && row->up;
+}
+
+bool Context::keeps_up(DiskId id) const {
+  const map::Disk* const row = own_row(*this, id);
+  return row != nullptr && (row->up || map::is_suspended(map(), id));
 }
 
 bool Context::serves(DiskId id) const {

@@ -13,12 +13,13 @@
 #include "cluster/meter/snapshot.h"
 #include "platform/io/counted_disk.h"
 #include "storage/serve/client_ends.h"
+#include "storage/serve/copy_judge.h"
+#include "storage/serve/disk_judge.h"
 #include "storage/serve/exchange.h"
 #include "storage/serve/map_facts.h"
 #include "storage/serve/peers.h"
 #include "storage/serve/recent_blocks.h"
 #include "storage/serve/replica.h"
-#include "storage/serve/slow_copies.h"
 #include "storage/serve/space.h"
 #include "storage/serve/state_keeper.h"
 #include "storage/serve/tuning.h"
@@ -43,6 +44,7 @@ struct LocalDisk : std::enable_shared_from_this<LocalDisk> {
   std::shared_ptr<Packing> packing;              // likewise
   decltype(io::DiskCounts::ended) ended_seen{};  // of counts: so much is in `latencies`
   meter::Latencies latencies;
+  DriveGauge gauge;
   // Blocks that were mended, or could not be, lately: until then they are left alone, so that two
   // copies which are damaged in the same block do not make each other mend it without end.
   std::map<std::pair<ObjectId, uint16_t>, io::Instant> mended_until;
@@ -106,10 +108,11 @@ struct Context {
   RecentBlocks recent_blocks;
   MapFacts facts;
   ClientEnds client_ends;
-  SlowCopies slow_copies;
+  CopyJudge judge{self.service};
   // Disks outside the row of a set that have a copy of it, and until when repairs ask them.
   std::map<std::pair<SetId, DiskId>, io::Instant> former_copies;
   uint32_t recoveries = 0;
+  uint32_t catch_ups = 0;      // of suspended disks (upkeep/joiner.h)
   uint32_t merging = 0;        // sets with blocks of ghosts on their way
   size_t upkeep = 0;           // records of what is given back and merged that are not decided yet
   uint32_t notes_fetched = 0;  // at this moment
@@ -123,6 +126,7 @@ struct Context {
   ~Context();
 
   io::Instant now() const { return host.clock.now(); }
+  int64_t time_ms() const;  // of the cluster, if it is known
   const map::Map& map() const { return member.map(); }
   const VolumeFacts& volume(VolumeId id) { return facts.volume(map(), id); }
   const map::DiskSet* row(SetId set) const {
@@ -136,6 +140,8 @@ struct Context {
   // The cluster knows this very process, and that it holds the disk, by id and uuid: only then was
   // every epoch in the map made for us and not for a predecessor, or for another disk with the id.
   bool holds(DiskId id) const;
+  // The same, but the disk may also be suspended, and follow its sets in the background.
+  bool keeps_up(DiskId id) const;
   // It holds the disk under a lease, and the store works. A failed store ignores decisions, so no
   // answer may come from its index, not even until the next tick gives the disk up.
   bool serves(DiskId id) const;

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "cluster/map/suspension.h"
-#include "platform/base/planted.h"
 #include "platform/base/probe.h"
 #include "platform/base/units.h"
 #include "storage/serve/device_test.h"
@@ -42,11 +41,6 @@ DiskGuard::DiskGuard(Context& context, std::function<void(DiskId, Opened)> open_
       window_ends_(context.now()),
       awake_since_(context.now()) {}
 
-int64_t DiskGuard::now_ms() const {
-  const int64_t agreed = context_.member.time().now_ms;
-  return agreed > 0 ? agreed : context_.host.clock.wall_ms();
-}
-
 DiskLimits DiskGuard::limits_of(const LocalDisk& disk) const {
   const DiskLimits& limits = disk.row.solid_state ? solid_limits : turning_limits;
   return {hasty(limits.latency), hasty(limits.silence)};
@@ -59,7 +53,6 @@ void DiskGuard::tick() {
   const map::Map& map = context_.map();
   if (map.index == 0 || map.cluster.feature_level < map::level_of_care) return;
   if (now >= window_ends_) windows_over();
-  if (now >= suspend_next_) suspend_slow_disks();
   for (const auto& [id, disk] : context_.disks)
     if (!disk->failed && disk->counts && context_.holds(id)) watch_in_use(*disk);
   std::vector<DiskId> out;  // opening one anew changes the list of disks
@@ -164,7 +157,7 @@ void DiskGuard::take_out(LocalDisk& disk, const std::string& why) {
   command.disk = disk.id;
   command.start_id = context_.self.start_id;
   command.why = why;
-  command.now_ms = now_ms();
+  command.now_ms = context_.time_ms();
   context_.member.command(
       command, [this, alive = alive_, id = disk.id](const Result<uint64_t>& result) {
         if (!*alive) return;
@@ -205,21 +198,6 @@ void DiskGuard::care_for(const map::DiskCare& care) {
   if (care.suspended) follow_suspension(care);
   if (watch.testing || watch.commanding || now < watch.command_at) return;
   if (now >= watch.test_at || (!care.suspended && is_missed(care.disk))) test(care.disk);
-}
-
-void DiskGuard::suspend_slow_disks() {
-  const map::Map& map = context_.map();
-  suspend_next_ = context_.now() + seconds(1);
-  if (map.cluster.feature_level < map::level_of_suspension || SP_PLANTED_BUG(serve_keeps_slow_copy))
-    return;
-  for (const DiskId disk : context_.slow_copies.slow_disks(map, context_.now())) {
-    if (!map::why_not_suspended(map, disk).empty()) continue;
-    const map::TakeDiskOut command{.disk = disk,
-                                   .why = "it answers far more slowly than the other copies",
-                                   .now_ms = now_ms(),
-                                   .suspend = true};
-    context_.member.command(command, [](const Result<uint64_t>&) {});
-  }
 }
 
 // A slow copy is better than none, so a disk that is needed returns without a test.
@@ -318,7 +296,7 @@ void DiskGuard::retire(DiskId id, const std::string& why) {
   command.start_id = context_.self.start_id;
   command.why = why;
   command.retire = true;
-  command.now_ms = now_ms();
+  command.now_ms = context_.time_ms();
   context_.host.log.error("a disk is to be retired", {{"disk", id}, {"why", why}});
   context_.member.command(command, [this, alive = alive_, id](const Result<uint64_t>& result) {
     if (!*alive) return;

@@ -9,8 +9,7 @@
 // again and again is retired; so is who is taken out again and again (state/apply_care.cc). A set
 // that cannot take writes without it has it tested at once.
 //
-// It also proposes to suspend slow disks of any server, and ends the suspensions of its own disks
-// (map/suspension.h).
+// It also ends the suspensions of its own disks (map/suspension.h).
 //
 // Time in which this process stood still says nothing of disks. Thread rule: the server's reactor.
 #pragma once
@@ -61,7 +60,6 @@ class DiskGuard {
   void ask(LocalDisk& disk);
   void take_out(LocalDisk& disk, const std::string& why);
   void care_for(const map::DiskCare& care);
-  void suspend_slow_disks();
   void follow_suspension(const map::DiskCare& care);
   bool is_missed(DiskId disk) const;
   void test(DiskId disk);
@@ -71,12 +69,11 @@ class DiskGuard {
   io::Duration silent_for(const LocalDisk& disk) const;
   DiskLimits limits_of(const LocalDisk& disk) const;
   io::Duration hasty(io::Duration time) const { return time / context_.tuning.disk_haste; }
-  int64_t now_ms() const;
 
   Context& context_;
   std::function<void(DiskId, Opened)> open_anew_;
   std::map<DiskId, Watch> watches_;
-  io::Instant ticked_, window_ends_, suspend_next_{INT64_MIN};
+  io::Instant ticked_, window_ends_;
   io::Instant awake_since_;  // this process has not stood still since
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -8,13 +8,21 @@ namespace {
 constexpr double nearly = 0.9;
 constexpr int64_t others_factor = 4;  // slower than them by so much
 constexpr int64_t load_divisor = 8;   // a disk that ends requests so much faster is only busy
+constexpr int64_t healthy_divisor =
+    32;                             // and with this, it is as fast as any of its class has to be
+constexpr int64_t hang_factor = 3;  // times the latency: no command of a working drive takes it
+
+io::Duration busy_time(const io::DiskCounts& counts, io::Instant now) {
+  return counts.in_flight == 0 ? counts.busy : counts.busy + (now - counts.busy_counted);
+}
 }  // namespace
 
 DiskWindow window_between(const io::DiskCounts& before, const io::DiskCounts& after) {
   DiskWindow window;
   for (size_t i = 0; i < after.ended.size(); ++i) window.ended += after.ended[i] - before.ended[i];
   if (window.ended == 0) return window;
-  window.each = (after.busy - before.busy) / static_cast<int64_t>(window.ended);
+  window.each = (after.busy - before.busy) /
+                static_cast<int64_t>(std::max(after.work - before.work, window.ended));
   const auto wanted = static_cast<uint64_t>(static_cast<double>(window.ended) * nearly + 0.5);
   uint64_t seen = 0;
   for (size_t i = 0; i < after.ended.size() && seen < wanted; ++i) {
@@ -22,6 +30,22 @@ DiskWindow window_between(const io::DiskCounts& before, const io::DiskCounts& af
     window.nearly_all = io::DiskCounts::time_of(i);
   }
   return window;
+}
+
+void DriveGauge::sample(const io::DiskCounts& counts, io::Instant now) {
+  samples_[oldest_] = {now, busy_time(counts, now), counts.work};
+  oldest_ = (oldest_ + 1) % samples_.size();
+}
+
+wire::DriveState DriveGauge::state(const io::DiskCounts& counts, const DiskLimits& limits,
+                                   io::Instant now) const {
+  const Sample& before = samples_[oldest_];
+  const io::Duration busy = busy_time(counts, now) - before.busy;
+  const bool hangs = counts.in_flight > 0 && now - counts.oldest >= limits.latency * hang_factor;
+  if (hangs || busy * 2 < now - before.at) return wire::DriveState::inactive;
+  const auto work = static_cast<int64_t>(counts.work - before.work);
+  return busy <= limits.latency / healthy_divisor * work ? wire::DriveState::loaded
+                                                         : wire::DriveState::working;
 }
 
 void DiskJudge::look(const DiskWindow& window, const std::vector<DiskWindow>& others,

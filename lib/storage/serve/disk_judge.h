@@ -5,10 +5,12 @@
 // other disks of its class on this server: what slows all of them is not the disk. Silent: a
 // request waits for longer than any drive of its class needs to mend a sector or to start turning.
 #pragma once
+#include <array>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "cluster/wire/drive_state_messages.h"
 #include "platform/io/counted_disk.h"
 
 namespace sp::serve {
@@ -24,9 +26,26 @@ constexpr DiskLimits turning_limits{std::chrono::seconds(1), std::chrono::second
 struct DiskWindow {
   uint64_t ended = 0;         // requests
   io::Duration nearly_all{};  // of them took no longer
-  io::Duration each{};        // time of the disk that each of them took, whatever waited beside it
+  io::Duration each{};        // time of the disk for a small one, whatever waited beside it
 };
 DiskWindow window_between(const io::DiskCounts& before, const io::DiskCounts& after);
+
+// The same measure over the last half second, for those who wait for the drive (copy_judge.h).
+class DriveGauge {
+ public:
+  void sample(const io::DiskCounts& counts, io::Instant now);  // each limits::server_tick
+  wire::DriveState state(const io::DiskCounts& counts, const DiskLimits& limits,
+                         io::Instant now) const;
+
+ private:
+  struct Sample {
+    io::Instant at;
+    io::Duration busy{};
+    uint64_t work = 0;
+  };
+  std::array<Sample, 10> samples_{};
+  size_t oldest_ = 0;
+};
 
 class DiskJudge {
  public:

@@ -231,7 +231,8 @@ void Peers::received(const Links::Peer& from, wire::Message message) {
   const auto found = peers_.find(from.identity.service);
   if (found == peers_.end() || found->second->link != from.link) return;
   Peer& p = *found->second;
-  p.heard = host_.clock.recent();
+  // A server gives that reply even while its drive hangs.
+  if (message.type != wire::MessageType::drive_state_reply) p.heard = host_.clock.recent();
   const auto index = static_cast<uint32_t>(message.request);
   const auto round = static_cast<uint32_t>(message.request >> 32);
   const bool open = index < p.slots.size() && p.slots[index].used && p.slots[index].round == round;
@@ -259,6 +260,10 @@ void Peers::send_again(Peer& p, const Slot* slot, const wire::Message& asked) {
   if (slot == nullptr || !slot->data)
     return lost(p, Error(Code::transient, "blocks were garbled on their way"));
   links_.send(p.link, wire::send_again(asked, slot->data));
+}
+
+void Peers::note_progress(ServiceId service) {
+  if (ready(service)) peer(service).heard = host_.clock.recent();
 }
 
 size_t Peers::open_requests() const {

@@ -50,6 +50,8 @@ class Peers {
                           Reply reply);
   void send(ServiceId to, wire::MessageType type,
             std::vector<std::byte> body);  // dropped when not connected
+  // Its drive works on what it was asked. That counts like an answer.
+  void note_progress(ServiceId service);
   size_t open_requests() const;
   std::vector<ServiceId> unreachable() const;
   void tick();

@@ -84,6 +84,16 @@ bool Primary::definite(const Status& status) const {
          code != Code::closed;
 }
 
+// The load of its drive is no excuse for a copy that has refused, or has lost its connection.
+bool Primary::gives_up_on(const Copy& copy, io::Instant asked) {
+  const io::Instant now = context_.now();
+  if (!context_.judge.is_overdue(copy.disk, asked, now) &&
+      (copy.trouble.empty() || now - asked < limits::copy_timeout))
+    return false;
+  if (row_.acting.size() > std::max(min_copies_, 1U)) context_.judge.note_timeout(copy.disk, asked);
+  return true;
+}
+
 void Primary::evict(Copy& copy, const std::string& why, bool lost) {
   copy.trouble = why;
   const io::Instant now = context_.now();

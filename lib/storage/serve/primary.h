@@ -93,6 +93,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   bool holds_reads() const { return open_commands_ > 0; }
   void remove_copy(Copy& copy);
   void become_active();
+  bool gives_up_on(const Copy& copy, io::Instant asked);
   // `lost`: it lacks what it acknowledged, and is complete no more.
   void evict(Copy& copy, const std::string& why, bool lost = false);
   void end_long_epoch();

@@ -23,7 +23,7 @@ void Primary::drive() {
       if (copy.begin == Begin::idle && now >= copy.begin_next) ask_begin(copy);
       // begin_since is the first unanswered question's time, kept over lost connections.
       if ((copy.begin == Begin::idle || copy.begin == Begin::asked) &&
-          now - copy.begin_since >= limits::copy_timeout)
+          gives_up_on(copy, copy.begin_since))
         evict(copy, "does not answer");
     }
     bool all = true;

@@ -542,7 +542,7 @@ void Primary::advance() {
       trace(context_.host, "decided", write->prepare.record);
       if (write->prepare.record.version.epoch() == epoch() &&
           row_.acting.size() <= write->acked_after.size())
-        context_.slow_copies.note(context_.map(), row_.acting, write->acked_after, write->since);
+        context_.judge.note_write(context_.map(), row_.acting, write->acked_after, write->since);
       layer_decided(*write);
       answer(*write);
       end_count(*write);
@@ -630,8 +630,7 @@ void Primary::check_overdue() {
       return (write->acked & copy.bit()) == 0;
     });
     if (oldest == undecided_.end()) continue;
-    if (now - (*oldest)->since < limits::copy_timeout &&
-        !SP_BUGGIFY(serve_complains_early, context_.host))
+    if (!gives_up_on(copy, (*oldest)->since) && !SP_BUGGIFY(serve_complains_early, context_.host))
       continue;
     evict(copy, copy.trouble.empty() ? "does not acknowledge writes" : copy.trouble);
   }

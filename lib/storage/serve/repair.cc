@@ -40,8 +40,7 @@ wire::FetchBlock request_for(Context& context, const Place& place, SetId set, Ob
 }
 
 bool answers_repairs(const map::Map& map, DiskId disk) {
-  const map::Service* const server = map.server_of(disk);
-  return map.disk_serves(disk) || (map::is_suspended(map, disk) && server != nullptr && server->up);
+  return map.disk_serves(disk) || map::is_following(map, disk);
 }
 
 void note_repaired(Context& context, LocalDisk& disk, ObjectId object, uint16_t block) {

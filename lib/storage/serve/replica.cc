@@ -426,10 +426,12 @@ void Replica::recover_object(const wire::RecoverObject& request, const Buffer& d
     (*box)(std::move(answer));
     ended();
   };
-  recovers_ = !request.last;
-  if (request.last) {
+  recovers_ = !request.last && request.complete_to.is_zero();
+  if (!recovers_) {
+    // A suspended disk may follow for hours. Its record says already that these may be missing.
+    if (!request.last) store_.forget_tombstones(set_, record->complete_to);
     store::SetRecord complete = *record;
-    complete.recovering = false;  // a promoted copy that says else has lost this record
+    complete.recovering = !request.last;  // a promoted copy that says else has lost this record
     complete.complete_to = std::max(complete.complete_to, request.complete_to);
     return store_.put_set(complete, std::move(finish));
   }

@@ -72,6 +72,7 @@ Status ServerImpl::listen() {
 void ServerImpl::tick() {
   tick_timer_.arm(limits::server_tick, [this] { tick(); });
   context_.peers.tick();
+  copy_watch_.tick();
   take_candidates();
   check_disks();
   coder_.tick();
@@ -156,7 +157,7 @@ member::Report ServerImpl::make_report() {
       report.sets.push_back({set, primary->requests_waiting(), text});
   }
   for (const auto& [disk, task] : tasks) report.tasks.push_back(task);
-  report.news.slow.disks = context_.slow_copies.slow_disks(context_.map(), context_.now());
+  report.news.slow.disks = copy_watch_.sick_disks();
   report_strangers(report);
   report.news.requests = open_requests();
   return report;

@@ -27,7 +27,7 @@ void ServerImpl::keep_state() {
   uint64_t needed = UINT64_MAX;
   for (const auto& [id, disk] : context_.disks) {
     if (!disk->keeper) continue;
-    disk->keeper->tick(!disk->failed && context_.holds(id));
+    disk->keeper->tick(!disk->failed && context_.keeps_up(id));
     needed = std::min(needed, disk->keeper->needed());
   }
   context_.state_feed.tick(needed);

@@ -175,6 +175,9 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
   row.capacity_bytes = disk->store->stats().blocks_total * limits::block_bytes;
   row.device = path;
   if (options_.describe_disk) options_.describe_disk(path, row);
+  // Reads of metadata pass, because writes may wait for them.
+  if (opened.counts && opened.superblock && !SP_PLANTED_BUG(serve_writes_behind_all_reads))
+    opened.counts->windowed_from = opened.superblock->layout.data_offset;
   disk->counts = std::move(opened.counts);
   if (disk->keeper) {
     disk->scrubber = std::make_shared<upkeep::Scrubber>(context_, *disk);
@@ -289,7 +292,11 @@ void ServerImpl::sweep() {
   const std::vector<VolumeId> deleted = std::exchange(deleted_, {});
   former_copies_.tick();
   for (auto& [id, disk] : context_.disks) {
-    if (disk->failed || !context_.holds(id)) continue;
+    if (disk->failed || !context_.keeps_up(id)) continue;
+    if (!context_.holds(id)) {
+      sweep_volumes(*disk, deleted);  // what it follows needs that space
+      continue;
+    }
     if (!disk->keeper || !disk->keeper->holds_back_sets()) sweep_sets(*disk);
     context_.columns->sweep(*disk);
     sweep_volumes(*disk, deleted);

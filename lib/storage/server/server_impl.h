@@ -10,6 +10,7 @@
 #include "platform/base/flat_map.h"
 #include "storage/serve/admission.h"
 #include "storage/serve/context.h"
+#include "storage/serve/copy_watch.h"
 #include "storage/serve/detours.h"
 #include "storage/serve/disk_guard.h"
 #include "storage/serve/primary.h"
@@ -146,6 +147,7 @@ class ServerImpl final : public Server {
   std::map<SetId, Operations> operations_;  // that leaderships have left to the next one here
   Context context_;
   DiskGuard guard_;
+  serve::CopyWatch copy_watch_{context_};
   Detours detours_;
   upkeep::Coder coder_;
   upkeep::Keeper keeper_{context_, coder_.pace().moves};

@@ -34,6 +34,7 @@ void ServerImpl::note_concern(const map::Change& change, Concerns& concerns) {
         concerns.led_sets = true;
         concerns.own_rows |= *id == self;
         concerns.peers.insert(*id);
+        context_.judge.note_server(map, *id, context_.now());
       } else if (id && id->kind == ServiceKind::client) {
         context_.client_ends.follow(map, *id);
       }

@@ -16,10 +16,14 @@ namespace {
 constexpr io::Duration pause_min = std::chrono::milliseconds(100);
 constexpr io::Duration pause_max = std::chrono::seconds(5);
 constexpr io::Duration reserve_pause = std::chrono::seconds(1);
+constexpr io::Duration catch_up_pause = std::chrono::seconds(1);
+constexpr uint32_t catch_ups_max = 4;  // of one server at a time
+constexpr uint8_t protocol_of_catch_ups = 12;
 constexpr int object_patience = 10;  // times limits::copy_timeout; these are large
 }  // namespace
 
-Joiner::Joiner(Leadership primary, DiskId disk) : primary_(primary), disk_(disk) {}
+Joiner::Joiner(Leadership primary, DiskId disk, bool follows)
+    : primary_(primary), disk_(disk), follows_(follows) {}
 Joiner::~Joiner() { leave(); }
 
 Joiner* Joiner::find(const std::weak_ptr<Primary>& weak, DiskId disk, uint32_t round,
@@ -85,12 +89,14 @@ void Joiner::resume_parked() {
 // for, and from draining on the writes of the set. (In the map it acts once it is promoted, and is
 // evicted.)
 bool Joiner::stands_still() const {
-  const io::Duration waited = primary_.context().now() - moved_;
+  Context& context = primary_.context();
+  const auto is_overdue = [&] { return context.judge.is_overdue(disk_, moved_, context.now()); };
+  const bool is_long = context.now() - moved_ >= limits::copy_timeout * object_patience;
   switch (step_) {
     case Step::beginning:
     case Step::draining:
-    case Step::finishing: return waited >= limits::copy_timeout;
-    case Step::sending: return waited >= limits::copy_timeout * object_patience;
+    case Step::finishing: return is_overdue() && (is_long || !follows_);
+    case Step::sending: return is_overdue() && is_long;
     case Step::checking:
       return primary_.context().now() - check_->last_progress() >=
              limits::copy_timeout * object_patience;
@@ -106,7 +112,7 @@ bool Joiner::stands_still() const {
 void Joiner::next_round() { round_ = ++SetWork::of(primary_).joiner_round_last_; }
 
 void Joiner::leave() {
-  if (holds_place_) --primary_.context().recoveries;
+  if (holds_place_) --(follows_ ? primary_.context().catch_ups : primary_.context().recoveries);
   holds_place_ = false;
   move_place_.reset();
   parked_.clear();
@@ -138,19 +144,28 @@ void Joiner::fail(const std::string& why) {
   primary_.decide_what_is_durable();  // what waited for this copy waits no more
 }
 
-void Joiner::begin() {
-  Context& context = primary_.context();
+bool Joiner::has_place() const {
+  const Context& context = primary_.context();
+  if (follows_) return context.catch_ups < catch_ups_max;
   // A rebuild does not wait for the places of moves, which are slow on purpose.
-  const bool moves = is_move();
-  const uint32_t taken = context.recoveries - (moves ? 0 : pace().places_taken());
+  const uint32_t taken = context.recoveries - (is_move() ? 0 : pace().places_taken());
   // An urgent copy does not wait for other rebuilds, which may take hours.
   const uint32_t places = context.tuning.recoveries * (is_urgent() ? 2 : 1);
-  if (taken >= places || !context.map().disk_serves(disk_)) return;
+  return taken < places && context.map().disk_serves(disk_);
+}
+
+void Joiner::begin() {
+  Context& context = primary_.context();
+  if ((follows_ && !plan_catch_up()) || !has_place()) return;
   const Inspectable copy = inspectable(context, disk_);
   if (copy == Inspectable::not_connected) return;
+  if (const ServiceId server = context.place(disk_).server;
+      follows_ && server != context.self.service &&
+      context.peers.protocol(server) < protocol_of_catch_ups)
+    return;
   can_inspect_ = copy == Inspectable::yes && !SP_PLANTED_BUG(serve_rebuild_starts_over);
-  if (moves) move_place_ = pace().take_place();
-  ++context.recoveries;
+  if (is_move() && !follows_) move_place_ = pace().take_place();
+  ++(follows_ ? context.catch_ups : context.recoveries);
   holds_place_ = true;
   moved_ = context.now();
   step_ = Step::beginning;
@@ -328,8 +343,8 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   const bool has_failed = pause_ != io::Duration::zero() && !is_freeing_;
   is_freeing_ = has_failed && !cleared && (is_full(*reply) || refused_) &&
                 primary_.context().now() >= frees_next_;
-  Copy* const copy = is_freeing_ ? nullptr : primary_.add_copy(disk_);
-  if (copy == nullptr && !is_freeing_) return fail("too many copies of the set");
+  Copy* const copy = gets_live_writes() ? primary_.add_copy(disk_) : nullptr;
+  if (copy == nullptr && gets_live_writes()) return fail("too many copies of the set");
   primary_.context().note_space(disk_, *reply);
   cleared_ = cleared;
   after_ = compares_all_ ? Version() : reply->complete_to;
@@ -416,14 +431,16 @@ void Joiner::finish() {
   // Promotion is asked for at this very revision: a row between this one and an older one may have
   // been without the disk, and its server may have cleared it by that row until it heard of this.
   request.revision = promote_revision_ = primary_.row().revision;
-  request.last = true;
-  request.complete_to = primary_.decided_to();
+  request.last = !follows_;
+  const bool is_behind = follows_ && !SP_PLANTED_BUG(catch_up_claims_later_writes);
+  request.complete_to = is_behind ? round_to_ : primary_.decided_to();
   recover_object(primary_.context(), primary_.context().place(disk_), request, {},
                  [weak = primary_.weak(), disk = disk_,
                   round = round_](Result<wire::RecoverObjectReply> reply) {
                    SP_JOINER_OR_RETURN(joiner);
                    if (!reply.ok()) return joiner->fail(reply.error().message());
                    if (!reply->ok) return joiner->fail(reply->text);
+                   if (joiner->follows_) return joiner->end_catch_up();
                    if (joiner->told_old_row()) return joiner->finish();
                    joiner->primary_.context().host.log.debug(
                        "copy is complete", {{"set", joiner->primary_.set().index},
@@ -431,6 +448,24 @@ void Joiner::finish() {
                                             {"disk", disk}});
                    joiner->start_promotion();
                  });
+}
+
+void Joiner::end_catch_up() {
+  SP_PROBE(serve_suspended_disk_caught_up);
+  leave();
+  next_round();
+  step_ = Step::resting;
+  caught_up_to_ = round_to_;
+  replaces_old_copy_ = false;
+  pause_ = {};
+}
+
+// True: a round is due.
+bool Joiner::plan_catch_up() {
+  if (round_to_ > caught_up_to_) return true;
+  round_to_ = std::min(primary_.decided_to(), primary_.disk().store->decided_to(primary_.set()));
+  next_ = primary_.context().now() + catch_up_pause;
+  return false;
 }
 
 // The row has changed since the copy was told of it, so its promotion would be refused.

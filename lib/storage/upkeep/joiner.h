@@ -13,6 +13,12 @@
 // a *freeing* round now and then: all changed objects by name, no content and no live writes. Such
 // a round never completes the copy.
 //
+// A suspended disk *follows* (map/suspension.h). It is outside base and outside `recovering`, gets
+// no live writes, and is never counted or promoted. So nothing waits or queues for it. Each
+// *catch-up* round sends the changes up to one version, and then tells the copy that it is complete
+// to there. A block that has changed again is newer than that, so a later round or the recovery
+// sends it. That version was decided a while ago, so the next primary knows of the decision.
+//
 // The copy is asked which blocks it has, so a rebuild that begins again sends no block twice. A
 // copy that has missed discards which are forgotten is compared in full: each object that either
 // has.
@@ -37,10 +43,11 @@ class SourceCheck;
 
 class Joiner {
  public:
-  Joiner(Leadership primary, DiskId disk);
+  Joiner(Leadership primary, DiskId disk, bool follows);
   ~Joiner();
 
   DiskId disk() const { return disk_; }
+  bool follows() const { return follows_; }
   bool promotion_open() const { return step_ == Step::promoting; }
   void
   row_changed();  // a request for promotion that is open has failed: it was good for one revision
@@ -73,6 +80,8 @@ class Joiner {
   bool is_move() const;
   void resume_parked();
   void next_round();
+  bool has_place() const;
+  bool gets_live_writes() const { return !is_freeing_ && !follows_; }
   void begin();
   wire::BeginEpoch begin_request() const;
   bool is_in_base() const;
@@ -103,6 +112,8 @@ class Joiner {
   void chunk_applied(std::shared_ptr<Chunk> chunk, Result<wire::RecoverObjectReply> reply);
   void drain();
   void finish();
+  void end_catch_up();
+  bool plan_catch_up();
   bool told_old_row() const;
   bool source_failed();
   bool stands_still() const;
@@ -113,6 +124,8 @@ class Joiner {
 
   Leadership primary_;
   DiskId disk_;
+  bool follows_;
+  Version round_to_, caught_up_to_;  // of this catch-up round, and of the last one
   Step step_ = Step::resting;
   uint32_t round_ = 0;
   bool cleared_ = false;  // the copy had nothing when it began

@@ -95,7 +95,7 @@ void Joiner::take_batch(ObjectBatch batch) {
 }
 
 void Joiner::all_sent() {
-  if (!is_freeing_) return drain();
+  if (!is_freeing_) return follows_ ? finish() : drain();
   frees_next_ = primary_.context().now() + freeing_pause;
   fail("the disk was full, and has removed the blocks that were discarded meanwhile");
 }
@@ -131,7 +131,8 @@ void Joiner::send_object(std::shared_ptr<Chunk> chunk, const wire::InspectCopyRe
   store::ObjectState& own = chunk->state;
   const ObjectDifference difference = difference_of(own, copy.blocks);
   for (size_t i = 0; i < own.blocks.size() && !is_freeing_; ++i) {
-    if (own.blocks[i].version <= after_) continue;
+    if (own.blocks[i].version <= after_ || (follows_ && own.blocks[i].version > round_to_))
+      continue;
     if (difference.equal[own.blocks[i].block])
       SP_PROBE(serve_rebuild_skips_blocks);
     else
@@ -247,7 +248,7 @@ void Joiner::send_chunk(std::shared_ptr<Chunk> chunk) {
 
 void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectState& now) {
   Copy* const copy = primary_.find_copy(disk_);
-  if (copy == nullptr && !is_freeing_) return fail("the copy is gone");
+  if (copy == nullptr && gets_live_writes()) return fail("the copy is gone");
   if (copy != nullptr) primary_.tell_decided(*copy);  // it must have decided whatever it is sent
   // A block that was written or discarded since it was read is named and not carried: that write
   // has been decided after the copy joined, so it has its own way there.
@@ -259,16 +260,18 @@ void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectStat
   request.blocks_used_max = blocks_used_max();
   request.object = chunk->state.object;
   request.changed = std::max(now.changed, chunk->state.changed);
+  if (follows_) request.changed = std::min(request.changed, round_to_);
   request.blocks.reserve(now.blocks.size());
+  // A block that is too new for a catch-up is not carried, so its version has no effect.
   for (const auto& block : now.blocks)
-    request.blocks.push_back({block.block, block.version, block.crc});
+    request.blocks.push_back({block.block, std::min(block.version, request.changed), block.crc});
   Buffer data = chunk->data;
-  const auto is_current = [&now](const store::BlockState& read) {
+  const auto is_current = [this, &now](const store::BlockState& read) {
     const auto listed =
         std::lower_bound(now.blocks.begin(), now.blocks.end(), read.block,
                          [](const auto& state, uint16_t block) { return state.block < block; });
     return listed != now.blocks.end() && listed->block == read.block &&
-           listed->version == read.version;
+           listed->version == read.version && (!follows_ || read.version <= round_to_);
   };
   for (size_t i = 0; i < chunk->carried.size(); ++i) {
     const store::BlockState& read = chunk->carried[i];

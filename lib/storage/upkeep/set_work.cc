@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/striping.h"
+#include "cluster/map/suspension.h"
 
 namespace sp::upkeep {
 
@@ -11,20 +12,24 @@ void SetWork::row_revised() {
 }
 
 void SetWork::follow_row() {
-  const std::vector<DiskId>& recovering = primary_.row().recovering;
+  const map::DiskSet& row = primary_.row();
+  std::vector<std::pair<DiskId, bool>> wanted;  // and whether it follows
+  for (const DiskId disk : row.recovering) wanted.emplace_back(disk, false);
+  for (const DiskId disk : row.target)
+    if (std::ranges::count(row.base, disk) + std::ranges::count(row.recovering, disk) == 0 &&
+        map::is_following(primary_.context().map(), disk) &&
+        !SP_PLANTED_BUG(suspended_disk_gets_nothing))
+      wanted.emplace_back(disk, true);
   for (auto it = joiners_.begin(); it != joiners_.end();) {
-    if (std::find(recovering.begin(), recovering.end(), (*it)->disk()) != recovering.end()) {
+    if (std::erase(wanted, std::pair((*it)->disk(), (*it)->follows())) != 0) {
       ++it;
       continue;
     }
     (*it)->stop();
     it = joiners_.erase(it);
   }
-  for (const DiskId id : recovering) {
-    const bool known = std::any_of(joiners_.begin(), joiners_.end(),
-                                   [&](const auto& joiner) { return joiner->disk() == id; });
-    if (!known) joiners_.push_back(std::make_unique<Joiner>(primary_, id));
-  }
+  for (const auto& [disk, follows] : wanted)
+    joiners_.push_back(std::make_unique<Joiner>(primary_, disk, follows));
   for (auto& joiner : joiners_) joiner->tick();
 }
 
@@ -129,7 +134,8 @@ bool SetWork::is_empty(VolumeId id) const {
 }
 
 void SetWork::add_tasks(std::map<DiskId, wire::TaskReport>& tasks) const {
-  for (const auto& joiner : joiners_) joiner->add_task(tasks[joiner->disk()]);
+  for (const auto& joiner : joiners_)
+    if (!joiner->follows()) joiner->add_task(tasks[joiner->disk()]);
 }
 
 std::string SetWork::open_work() const {

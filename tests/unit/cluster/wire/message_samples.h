@@ -12,6 +12,7 @@
 #include "cluster/wire/data_messages.h"
 #include "cluster/wire/detour.h"
 #include "cluster/wire/direct_messages.h"
+#include "cluster/wire/drive_state_messages.h"
 #include "cluster/wire/inspect_messages.h"
 #include "cluster/wire/lost_messages.h"
 #include "cluster/wire/member_messages.h"
