@@ -1,12 +1,16 @@
 #include "audit/chain_writer_linux.h"
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+
+#include "platform/base/units.h"
 
 namespace sp::audit {
 
@@ -35,6 +39,29 @@ Status leave_room(const os::Fd& fd, const std::string& path) {
   return os::system_error("write " + path + " and leave room for the beacon", ENOSPC);
 }
 
+std::string mark_prefix(const std::string& path) { return path.substr(path.rfind('/') + 1) + " "; }
+
+// Blocks that were not flushed reach the drive in any order, and a lost one reads as zeros. No
+// record has a zero byte. All other damage stays, so that verification reports it.
+Status cut_at_hole(const std::string& path, std::string_view mark) {
+  const std::string prefix = mark_prefix(path);
+  if (!mark.starts_with(prefix)) return {};
+  const auto durable_bytes = parse_number(mark.substr(prefix.size()), INT64_MAX);
+  if (!durable_bytes.ok()) return {};
+  SP_TRY(const os::Fd fd, os::open_fd(path, O_RDWR | O_NOFOLLOW | O_NONBLOCK));
+  std::array<char, 4096> block;
+  for (auto offset = static_cast<off_t>(*durable_bytes);;) {
+    const ssize_t size = pread(fd.number(), block.data(), block.size(), offset);
+    if (size < 0) return os::system_error("read " + path, errno);
+    if (size == 0) return {};
+    const auto intact_size = std::find(block.begin(), block.begin() + size, '\0') - block.begin();
+    offset += intact_size;
+    if (intact_size == size) continue;
+    if (ftruncate(fd.number(), offset) != 0) return os::system_error("truncate " + path, errno);
+    return {};
+  }
+}
+
 // A crash may leave a part of a line at the end.
 Status mend_last_line(const ChainFiles& files) {
   BackwardLines lines(files, {});
@@ -55,9 +82,27 @@ ChainWriter::ChainWriter(std::string directory, std::string chain, uint64_t byte
       chain_(std::move(chain)),
       file_bytes_max_(bytes_max / files_kept) {}
 
+// An earlier release could append to the file next, and would not move the mark.
+ChainWriter::~ChainWriter() {
+  if (is_loaded_ && !fd_) (void)!ftruncate(lock_.number(), 0);
+}
+
+std::string ChainWriter::lock_path() const { return directory_ + "/" + chain_ + ".lock"; }
+
+// The records matter more than the mark. Without it, verification reports any hole.
+void ChainWriter::set_mark() {
+  const std::string mark = fmt::format("{}{:019}\n", mark_prefix(path_), size_bytes_);
+  if (mark == mark_) return;
+  const bool is_set = pwrite(lock_.number(), mark.data(), mark.size(), 0) == std::ssize(mark) &&
+                      fdatasync(lock_.number()) == 0;
+  mark_ = is_set ? mark : "";
+  if (!is_set) (void)!ftruncate(lock_.number(), 0);
+}
+
 // A service that is started twice by mistake must not fork the chain.
 Status ChainWriter::lock() {
-  const std::string path = directory_ + "/" + chain_ + ".lock";
+  const std::string path = lock_path();
+  mark_.clear();
   lock_.reset();
   SP_TRY(lock_, os::open_fd(path, O_RDWR | O_CREAT | O_NOFOLLOW));
   if (flock(lock_.number(), LOCK_EX | LOCK_NB) == 0) return {};
@@ -70,6 +115,8 @@ Status ChainWriter::load() {
   SP_CHECK(lock());
   SP_TRY(auto chains, list_chains(directory_));
   const ChainFiles& files = chains[chain_];
+  if (const auto mark = os::read_small_file(lock_path()); mark.ok() && !files.empty())
+    SP_CHECK(cut_at_hole(files.rbegin()->second, *mark));
   SP_CHECK(mend_last_line(files));
   BackwardLines lines(files, {});
   for (uint32_t count = 0; count < lines_to_last_command_max && last_index_ == 0; ++count) {
@@ -85,7 +132,13 @@ Status ChainWriter::load() {
   path_ =
       files.empty() ? file_path(directory_, chain_, head_.sequence + 1) : files.rbegin()->second;
   is_loaded_ = true;
-  return {};
+  if (files.empty()) {
+    size_bytes_ = 0;
+    set_mark();
+    return {};
+  }
+  SP_CHECK(open_file());
+  return flush();  // the repairs, and what a killed writer has left
 }
 
 Status ChainWriter::open_file() {
@@ -99,6 +152,7 @@ Status ChainWriter::open_file() {
   fd_ = os::Fd(number);
   (void)fchmod(number, file_mode);  // whatever the umask: sp-mgmt reads the files of the beacon
   size_bytes_ = static_cast<uint64_t>(lseek(number, 0, SEEK_END));
+  if (size_bytes_ == 0) set_mark();
   return {};
 }
 
@@ -134,7 +188,9 @@ Status ChainWriter::append(const Record& record) {
 
 Status ChainWriter::flush() {
   const os::Fd closing(std::move(fd_));
-  if (closing && fsync(closing.number()) != 0) return os::system_error("flush " + path_, errno);
+  if (!closing) return {};
+  if (fsync(closing.number()) != 0) return os::system_error("flush " + path_, errno);
+  set_mark();
   return {};
 }
 

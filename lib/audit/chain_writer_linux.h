@@ -1,5 +1,7 @@
 // ChainWriter: appends records to the files of one chain, and rotates them. A write that fails
-// leaves the chain as it was. Thread rule: one thread at a time. The functions block.
+// leaves the chain as it was. While a writer runs, its lock file has a mark: the newest file, and
+// how many bytes of it are durable. Only after the mark can a power failure leave a hole.
+// Thread rule: one thread at a time. The functions block.
 #pragma once
 #include <string>
 
@@ -11,6 +13,7 @@ class ChainWriter {
  public:
   // `bytes_max` is for all files of the chain together.
   ChainWriter(std::string directory, std::string chain, uint64_t bytes_max);
+  ~ChainWriter();
 
   // Finds the end of the chain. append() calls it until it has succeeded.
   Status load();
@@ -24,6 +27,8 @@ class ChainWriter {
 
  private:
   Status lock();
+  std::string lock_path() const;
+  void set_mark();
   Status open_file();
   Status delete_oldest_files();
 
@@ -33,6 +38,7 @@ class ChainWriter {
   Head head_;
   uint64_t last_index_ = 0;
   std::string path_;  // of the newest file
+  std::string mark_;  // as in the lock file
   os::Fd lock_, fd_;
   uint64_t size_bytes_ = 0;
 };

@@ -1,6 +1,7 @@
 // Verifies the chains of a directory, each from its newest line to its oldest.
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 
@@ -74,6 +75,9 @@ Result<Verdict> verify_chain(const ChainFiles& files, const std::vector<std::str
   if (!later && os::open_fd(files.at(newest_file), O_PATH).ok())
     check_end(is_rotated && files.begin()->first != 0 ? files.begin()->first - 1 : 0);
   if (faults > 1) verdict.fault += fmt::format(", and {} earlier faults", faults - 1);
+  // People keep the newest hash for --expect, so a power failure must not take its record.
+  if (const auto fd = os::open_fd(files.at(newest_file), O_RDONLY | O_NONBLOCK); fd.ok())
+    (void)fdatasync(fd->number());
   return verdict;
 }
 

@@ -105,6 +105,65 @@ TEST_CASE("a line that a crash has cut off at any byte does not break the chain"
   }
 }
 
+// Writes `flushed` records, then ten more that are not flushed. Record N has the index N.
+void write_until_power_fails(const Directory& directory, uint64_t flushed) {
+  ChainWriter writer(directory.path, "a", 64 << 10);
+  for (uint64_t index = 1; index <= flushed + 10; ++index) {
+    REQUIRE(writer.append({.time_ms = 1, .index = index}).ok());
+    if (index == flushed) REQUIRE(writer.flush().ok());
+  }
+}
+
+TEST_CASE("a hole after a power failure is cut off, but zeros in flushed records are reported") {
+  for (const uint64_t flushed : {0, 5})
+    for (const size_t damaged : {0, 4, 5, 8}) {
+      CAPTURE(flushed);
+      CAPTURE(damaged);
+      const Directory directory;
+      write_until_power_fails(directory, flushed);
+      std::vector<std::string> lines = directory.lines();
+      std::fill(lines[damaged].begin() + (damaged % 2 ? 0 : 30), lines[damaged].end(), '\0');
+      directory.replace(lines);
+      ChainWriter writer(directory.path, "a", 64 << 10);
+      REQUIRE(writer.append({.time_ms = 2}).ok());
+      const bool is_hole = damaged >= flushed;
+      CHECK(directory.verdict().fault.empty() == is_hole);
+      CHECK(writer.last_index() ==
+            (is_hole ? damaged : flushed + 10));  // a beacon replays the rest
+    }
+}
+
+TEST_CASE("a hole in a file that was begun just before the power failure is cut off") {
+  const Directory directory;
+  write_until_power_fails(directory, 32);
+  const auto [first, path] = *directory.files().rbegin();
+  REQUIRE(first > 33);
+  std::fstream(path) << std::string(100, '\0');
+  directory.write(2, 1);
+  CHECK(directory.verdict().fault == "");
+  CHECK(directory.verdict().records == first);
+}
+
+TEST_CASE("a restart hides no damage that a power failure cannot cause") {
+  const Directory directory;
+  write_until_power_fails(directory, 5);
+  std::vector<std::string> lines = directory.lines();
+  SUBCASE("a changed record") { lines[8][10] = '7'; }
+  SUBCASE("a removed record") { lines.erase(lines.begin() + 8); }
+  SUBCASE("zeros without a mark") {
+    fs::remove(directory.path + "/a.lock");
+    lines[8][10] = '\0';
+  }
+  SUBCASE("zeros in what an earlier release wrote after a clean stop") {
+    directory.replace({lines[0]});
+    REQUIRE(ChainWriter(directory.path, "a", 64 << 10).load().ok());
+    lines[8][10] = '\0';
+  }
+  directory.replace(lines);
+  directory.write(2, 1);
+  CHECK(directory.verdict().fault != "");
+}
+
 TEST_CASE("a copy with a byte order mark, CRLF and no last line end is intact") {
   const Directory directory;
   directory.write(1, 2);
