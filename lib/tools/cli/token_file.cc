@@ -51,14 +51,42 @@ bool is_remark(const Line& line) {
          is_between("--", "--") || is_between("==", "==") || text.starts_with("```");
 }
 
+bool says_token(std::string_view text) {
+  return text.find("token") < text.size() || text.find("TOKEN") < text.size();
+}
+
+bool consists_of(std::string_view text, int (*is_of_class)(int), std::string_view others) {
+  return std::ranges::all_of(text, [&](char c) {
+    return is_of_class(static_cast<unsigned char>(c)) != 0 || others.find(c) < others.size();
+  });
+}
+
+// A password may begin with '$' too, so only what reads as a variable counts.
 bool is_placeholder(std::string_view text) {
-  const bool says_token = text.find("token") < text.size() || text.find("TOKEN") < text.size();
-  return says_token && (text.starts_with('$') || (text.starts_with('<') && text.ends_with('>')));
+  if (!says_token(text)) return false;
+  if (!text.starts_with('$')) return text.starts_with('<') && text.ends_with('>');
+  const std::string_view name = text.substr(1);
+  return name.starts_with('{') || name.starts_with('(') || name.starts_with("env:") ||
+         consists_of(name, isupper, "_0123456789") || consists_of(name, isalpha, "_");
 }
 
 bool has_letters_and_digits(std::string_view text) {
   return std::ranges::any_of(text, [](unsigned char c) { return std::isalpha(c) != 0; }) &&
          std::ranges::any_of(text, [](unsigned char c) { return std::isdigit(c) != 0; });
+}
+
+// Hex digits, base64 or a UUID.
+bool looks_generated(std::string_view text) {
+  constexpr size_t unbroken_size_min = 16, size_min = 32;
+  return text.size() >= (consists_of(text, isalnum, "+/=") ? unbroken_size_min : size_min);
+}
+
+// A note below a password that looks like a comment or a heading must not become the token.
+bool could_be_password_and_note(std::string_view top, std::string_view below) {
+  if (!has_token_form(top) || is_never_token(top) || !has_letters_and_digits(top)) return false;
+  if (!has_letters_and_digits(below)) return true;
+  const bool is_labelled = says_token(top) || api::bare_token(below) != below;
+  return !is_labelled && !looks_generated(below);
 }
 
 Result<std::string> token_of_line(const Line& line) {
@@ -96,10 +124,8 @@ Result<std::string> parse_token_file(std::string_view text) {
     for (const Line& line : lines) issued.merge(issued_tokens_in(line.text));
   if (issued.size() > 1) return Error(Code::invalid, "it has several tokens");
   if (!issued.empty()) return *issued.begin();
-  // A word or a date below a password that looks like a comment must not become the token.
-  if (token.ok() && lines.front().number != top.number && has_token_form(top.text) &&
-      !is_never_token(top.text) && has_letters_and_digits(top.text) &&
-      !has_letters_and_digits(*token))
+  if (token.ok() && lines.front().number != top.number &&
+      could_be_password_and_note(top.text, lines.front().text))
     return Error(Code::invalid,
                  fmt::format("line {} or line {} could be the token; remove the other", top.number,
                              lines.front().number));

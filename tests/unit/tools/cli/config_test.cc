@@ -402,6 +402,13 @@ TEST_CASE("a comment, a heading or pasted output does not become the token") {
   for (const char* text : {"##########", "SP_AUTH_TOKEN=", "#API-token\nshort", "<your-token>",
                            "#Xy9!abcd\nproduction", "${SP_TOKEN}", R"({"ok":true})"})
     CHECK(read(text) == "refused");
+  for (const char* text : {"#Passw0rd-2026\nchanged-2026-12", ";Passw0rd\nticket4711", "$SP_TOKEN2",
+                           "$api_token", "$env:TOKEN"})
+    CHECK(read(text) == "refused");
+  CHECK(read("$ecret-token-1") == "$ecret-token-1");
+  CHECK(read("#0123456789abcdef\nfedcba9876543210") == "fedcba9876543210");
+  CHECK(read("[site-2026]\ntoken = Passw0rd") == "Passw0rd");
+  CHECK(read("#token-of-2026\nPassw0rd") == "Passw0rd");
   CHECK(read("#" + issued) == "refused");
   for (const std::string released : {"#Xy9!abcd", "//8AbCdEfg==", "abc=defg#hij", "\"in-quotes\"",
                                      "TOKEN=abcdefgh", "[Xy9abcd]", "Xy9abcde:", "!@#$%^&*"})
