@@ -1,5 +1,6 @@
 // sp-setup-plan: the decisions of sp-setup, as lines for a shell. It changes no cluster.
 //   sp-setup-plan new NAME ID FACTS OUTPUT | add FACTS OUTPUT | order | back NUMBER | level
+//   sp-setup-plan token FILE
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
@@ -8,6 +9,7 @@
 #include "platform/os/os_linux.h"
 #include "tools/cli/remote.h"
 #include "tools/cli/text_file.h"
+#include "tools/cli/token_file.h"
 #include "tools/setup/layout.h"
 #include "tools/setup/rolling.h"
 
@@ -16,7 +18,7 @@ using namespace sp;
 namespace {
 
 struct Values {
-  std::string name, id, facts, output, maintenance, computer;
+  std::string name, id, facts, output, maintenance, computer, token_file;
   std::vector<std::string> groups;
   std::optional<uint64_t> since_s;
 };
@@ -44,9 +46,13 @@ Status print_new(cli::Remote& remote, const Values& v) {
   auto file = read_config(remote);
   if (!file.ok() && file.error().code() == Code::not_found)
     file = setup::ConfigText::of_new_cluster(v.name, v.id);
-  else if (!file.ok() || file->config().cluster_name != v.name)
+  else if (!file.ok())
+    return Error(Code::refused,
+                 file.error().message() + "; correct that file. Nothing was changed");
+  else if (file->config().cluster_name != v.name)
     return Error(Code::refused,
                  "this host has the sp.toml of another cluster; nothing was changed");
+  if (!file.ok()) return file.error();
   return print_layout(setup::plan_cluster(*file, computers), v);
 }
 
@@ -77,6 +83,15 @@ Status check_back(cli::Remote& remote, const Values& v) {
 Status print_levels(cli::Remote& remote, const Values&) {
   SP_TRY(const auto view, setup::view_cluster(remote));
   fmt::print("{} {}\n", view.summary.cluster.feature_level, Versions().feature_level_newest);
+  return {};
+}
+
+Status print_token(cli::Remote&, const Values& v) {
+  SP_TRY(const std::string text, cli::read_text(v.token_file, cli::Secrecy::secret));
+  auto token = cli::parse_token_file(text);
+  if (!token.ok())
+    return std::move(token).error().with(v.token_file + " must hold one token (see sp-token(8))");
+  fmt::print("{}\n", *token);
   return {};
 }
 
@@ -113,5 +128,7 @@ int main(int argc, char** argv) {
       .argument("NUMBER", v.computer, "Number of the node or host.")
       .number("--since", 0, INT64_MAX, v.since_s, "Time of the restart, in seconds since 1970.");
   verb("level", "Print the feature level, and the highest one of this release.", print_levels);
+  verb("token", "Print the secret token in a token file.", print_token)
+      .argument("FILE", v.token_file, "The token file.");
   return options.execute(argc, argv);
 }

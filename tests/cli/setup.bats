@@ -61,6 +61,64 @@ END
   assert_output 'a [removed] [removed] sp_service_up https://example.org/[removed] comment'
 }
 
+token_forms() { # token: writes it into the files form.*
+  umask 077
+  printf 'SP_AUTH_TOKEN=%s\n' "$1" >form.named
+  printf '# of site A\rexport TOKEN = "%s" # of May\r' "$1" >form.quoted
+  printf 'Authorization: Storpool v1:%s' "$1" >form.header
+  printf '\xef\xbb\xbf%s\r\n' "$1" >form.marked
+  iconv -f UTF-8 -t UTF-16LE form.marked >form.little
+  iconv -f UTF-8 -t UTF-16BE form.marked >form.big
+}
+
+@test "a report loses the first token in each form of its file" {
+  printf 'without a line end' >key
+  for secret in first-secret "it's-a-secret" '#Passw0rd'; do
+    token_forms "$secret"
+    for form in form.*; do
+      cp "$form" token
+      run bash -c '. "$0"; run_without_secrets . "echo \"a $1 b\""' "$parts/report.sh" "$secret"
+      assert_output 'a [removed] b'
+    done
+  done
+}
+
+@test "a new node never gets a copy of a named token" {
+  admit() { # the own token file
+    run bash -euc 'for part in computers secrets add; do . "$0/$part.sh"; done
+      say() { :; }; cell() { echo up; }; invite_node() { :; }
+      give_node_tokens() { echo own tokens; }; put_file() { cat; }
+      stage=. own=0 address=(here) name=(a b) votes=(yes no) fault_set=("" "") hardened=1
+      token_file=$1; admit_node 1' "$parts" "$1"
+    assert_success
+  }
+  named=sp_7_$(printf %040d 0)
+  token_forms "$named"
+  printf '{"token":"%s"}' "$named" >form.json
+  for form in form.* missing; do
+    admit "$form"
+    assert_output 'own tokens'
+  done
+  printf 'first-secret\n# %s\n' "$named" >both
+  admit both
+  assert_output first-secret
+}
+
+@test "sp-setup-plan reads facts as editors save them, and names the wrong line of sp.toml" {
+  plan() { run sp-setup-plan --config sp.toml new test 00000000000000aa facts planned.toml; }
+  printf 'node a 127.0.0.1 2\ndrive /a /a 1 ssd\n' >facts
+  plan
+  assert_success
+  layout=$output
+  printf '# rack 1\r\nnode  a\t127.0.0.1 2 \r\n\r\n  drive /a /a 1 ssd # new\r\n' >facts
+  plan
+  assert_output "$layout"
+  printf '[cluster]\nname = "test\n' >sp.toml
+  plan
+  assert_failure 5
+  assert_output --partial sp.toml:2:
+}
+
 @test "a report loses the credentials of backups" {
   printf '[s3]\r\nendpoint = store.example.org\r\nsecret_access_key = one/secret+\r\npassword2=second-secret\r\n' >rclone.conf
   printf 'AWS_SECRET_ACCESS_KEY="third=secret"\nSP_TOKEN_FILE=/etc/sp/token.old\n' >environment

@@ -107,20 +107,21 @@ invite_node() {
 }
 
 admit_node() {
-  local options=()
+  local token options=()
   [ "${votes[$1]}" = yes ] || options+=(--no-vote)
   [ -z "${fault_set[$1]}" ] || options+=(--fault-set "${fault_set[$1]}")
   [ -n "$(cell "$1" 6 sp-node list)" ] ||
     sp-node add "$1" "${name[$1]}" "${beacon[$1]}" "${options[@]}" >&2
   say "${name[$1]}: is node $1"
-  # shellcheck disable=SC2094 # on another computer
-  if has_named_token "$own" "$token_file"; then
+  token=$(token_on "$own" "$token_file")
+  if [ -z "$token" ] || is_named_token "$token"; then
     give_node_tokens "$1"
   else
-    put_file "$1" "$token_file" 077 <"$token_file"
+    # Not the whole file, whose other lines may hold other tokens.
+    printf '%s\n' "$token" | put_file "$1" "$token_file" 077
   fi
   say "${name[$1]}: has its token"
-  # shellcheck disable=SC2094
+  # shellcheck disable=SC2094 # on another computer
   if [ -n "$hardened" ]; then
     invite_node "$1"
   else

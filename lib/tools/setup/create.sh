@@ -31,7 +31,7 @@ check_new_cluster() {
 }
 
 plan_new_cluster() {
-  local server file
+  local server
   meet_servers
   for server in "${servers[@]}"; do
     print_facts "$server" $((server - first_unnumbered))
@@ -43,16 +43,25 @@ plan_new_cluster() {
     fail 2 "this host only uses volumes, so it may not manage a hardened cluster:" \
       "run it on ${address[1]}"
   (umask 077 && random_hex 32 >"$stage/key" && random_hex 16 >"$stage/token")
-  for file in key token; do [ ! -e "/etc/sp/$file" ] || cp "/etc/sp/$file" "$stage/$file"; done
+  [ ! -e /etc/sp/key ] || cp /etc/sp/key "$stage/key"
+  [ ! -e /etc/sp/token ] || sp-setup-plan token /etc/sp/token >"$stage/token"
   # In a hardened cluster the nodes share only sp.toml.
   secrets=(key token)
-  ! has_named_token "$own" /etc/sp/token || secrets=()
+  ! is_named_token "$(<"$stage/token")" || secrets=()
+}
+
+has_planned_content() { # node, file in /etc/sp
+  if [ "$2" = token ]; then
+    token_on "$1" /etc/sp/token | cmp -s - "$stage/token"
+  else
+    feed "$1" cmp -s - "/etc/sp/$2" <"$stage/$2"
+  fi
 }
 
 check_first_node() { # node; sets `begun`
   local file disk
   for file in sp.toml "${secrets[@]}"; do
-    ! has "$1" "/etc/sp/$file" || feed "$1" cmp -s - "/etc/sp/$file" <"$stage/$file" ||
+    ! has "$1" "/etc/sp/$file" || has_planned_content "$1" "$file" ||
       fail 5 "${name[$1]} has an /etc/sp/$file of another cluster, or of other servers;" \
         "nothing was changed. 'sp-setup --add' extends a cluster"
   done

@@ -2,9 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <iterator>
 #include <sstream>
 
 #include "platform/base/units.h"
+#include "tools/cli/text_file.h"
 
 namespace sp::setup {
 
@@ -15,7 +17,7 @@ constexpr uint64_t drive_parts_max = 99;
 Status add_fact(const std::vector<std::string>& words, std::vector<Computer>& computers) {
   if (words[0] == "node" && (words.size() == 4 || words.size() == 5)) {
     SP_TRY(const uint64_t cores, parse_number(words[3], UINT32_MAX));
-    if (words[2].empty() || words[2][0] == '+') return Error(Code::invalid, "it has no address");
+    if (words[2][0] == '+') return Error(Code::invalid, "it has no address");
     computers.push_back({words[1],
                          split_at('+', words[2]),
                          static_cast<uint32_t>(cores),
@@ -23,7 +25,7 @@ Status add_fact(const std::vector<std::string>& words, std::vector<Computer>& co
                          {}});
     return {};
   }
-  if (words[0] != "drive" || words.size() != 5 || words[2].empty() || computers.empty())
+  if (words[0] != "drive" || words.size() != 5 || computers.empty())
     return Error(Code::invalid, "it is neither a node nor a drive of one. See sp-setup-plan(8)");
   SP_TRY(const uint64_t parts, parse_number(words[3], drive_parts_max));
   if (parts == 0) return Error(Code::invalid, "a drive has at least one part");
@@ -54,10 +56,12 @@ std::vector<std::string> Drive::disk_paths() const {
 
 Result<std::vector<Computer>> parse_facts(const std::string& text) {
   std::vector<Computer> computers;
-  for (const std::string& line : split_at('\n', text)) {
-    if (line.empty()) continue;
-    if (Status added = add_fact(split_at(' ', line), computers); !added.ok())
-      return std::move(added).error().with(fmt::format("the line '{}'", line));
+  for (const cli::Line& line : cli::filled_lines(text)) {
+    if (cli::is_comment(line.text)) continue;
+    std::istringstream in(cli::without_trailing_comment(line.text));
+    const std::vector<std::string> words(std::istream_iterator<std::string>(in), {});
+    if (Status added = add_fact(words, computers); !added.ok())
+      return std::move(added).error().with(fmt::format("the line '{}'", line.text));
   }
   if (computers.empty()) return Error(Code::invalid, "the facts name no node");
   return computers;

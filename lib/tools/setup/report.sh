@@ -35,14 +35,25 @@ computer_items=(
 # their journal.
 run_without_secrets() { # folder of sp.toml, command
   set -o pipefail
+  lines_of() { # files, also in UTF-16 or with a byte order mark
+    LC_ALL=C sed -sE '1s/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)//; s/\x00//g; s/\r/\n/g; $G' "$@" \
+      2>/dev/null
+  }
+  # All that could be a secret, also in a file that sp refuses, and with any installed release.
   known_secrets() {
-    grep -ahs . "$1"/{key,token*,disk-secret*,*.password}
-    grep -ahsiE '^[[:space:]]*\w*(pass|secret|key|token|sas_url)\w*[[:space:]]*=' \
-      "$1"/{rclone.conf,environment} |
+    local -x LC_ALL=C
+    lines_of "$1"/{key,token*,disk-secret*,*.password}
+    lines_of "$1"/token* | grep -aoiP '(token"?\s*[=:]|Storpool v1:)\K.*'
+    lines_of "$1"/{rclone.conf,environment} |
+      grep -aiE '^[[:space:]]*\w*(pass|secret|key|token|sas_url)\w*[[:space:]]*=' |
       grep -aviE '^[^=]*_file[[:space:]]*=' | cut -d= -f2-
   }
   timeout -k 5 60 bash -o pipefail -c "$2" 2>&1 | LC_ALL=C awk '
-    !is_output { gsub(/["\047\r]/, ""); if ($1 !~ /^#/ && length($1) >= 8) secrets[$1]; next }
+    !is_output {
+      gsub(/^["\047`]+|["\047`][,}]*$/, "", $1)
+      if (length($1) >= 8) secrets[$1]
+      next
+    }
     { for (secret in secrets) {
         for (rest = ""; (at = index($0, secret)) > 0; $0 = substr($0, at + length(secret)))
           rest = rest substr($0, 1, at - 1) "[removed]"

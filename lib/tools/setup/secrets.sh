@@ -11,11 +11,21 @@ need_admin() {
   token_file=$(setting token_file)
 }
 
-has_named_token() { holds "$1" grep -qs "^[[:space:]\"']*sp_" "$2"; } # computer, file
+# Prints nothing if the file is missing or holds no token. The other computer may have another
+# release, so this one parses the file.
+token_on() { # computer, file
+  (umask 077 && : >"$stage/their-token")
+  if has "$1" "$2"; then on "$1" cat "$2" >"$stage/their-token" || exit; fi
+  sp-setup-plan token "$stage/their-token" 2>/dev/null || [ $? -eq 2 ]
+}
+
+# Whether sp-token has issued it. Any other token can only be the first one, which all nodes share.
+is_named_token() { [[ $1 =~ ^sp_[0-9]+_[0-9a-f]{32} ]]; }
 
 give_token() { # computer, file, name, options of sp-token create...
   local token code=0
-  if has_named_token "$1" "$2"; then
+  token=$(token_on "$1" "$2")
+  if is_named_token "$token"; then
     # A computer that was removed still has its revoked token.
     [ "$job" != create ] && [[ $(cell "$3" 5 sp-token list) != valid ]] || return 0
     on "$1" env "SP_TOKEN_FILE=$2" sp-token whoami --timeout 10s >/dev/null 2>&1 || code=$?
