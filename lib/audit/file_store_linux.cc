@@ -47,7 +47,7 @@ struct Lane {
   std::deque<Record> waiting;
   size_t waiting_bytes = 0;  // also of the record that is being written
   Tally tally;
-  Head head;
+  Head head, flushed_head;
   std::string why;
 };
 
@@ -116,6 +116,7 @@ class FileStore final : public Store {
       health.waiting += lane.waiting.size();
       if (health.why.empty()) health.why = lane.why;
       health.heads.emplace_back(lane.writer.chain(), lane.head);
+      health.flushed_heads.emplace_back(lane.writer.chain(), lane.flushed_head);
     }
     if (health.why.empty() && SteadyClock::now() - last_turn_ > hanging_after) {
       health.has_tried = true;
@@ -209,7 +210,8 @@ class FileStore final : public Store {
     lock.unlock();
     const Status flushed = lane.writer.flush();
     lock.lock();
-    if (!flushed.ok()) note_outcome(lane, flushed);
+    if (!flushed.ok()) return note_outcome(lane, flushed);
+    lane.flushed_head = lane.head;
   }
 
   void end_tally_period() {

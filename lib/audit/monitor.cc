@@ -18,7 +18,7 @@ void Monitor::log_news(const Health& health) {
   }
   if (host_.clock.now() < next_heads_) return;
   next_heads_ = host_.clock.now() + news_interval;
-  for (const auto& [chain, head] : health.heads)
+  for (const auto& [chain, head] : health.flushed_heads)
     if (std::exchange(logged_sequences_[chain], head.sequence) != head.sequence)
       host_.log.info("audit chain",
                      {{"chain", chain}, {"sequence", head.sequence}, {"hash", head.hash}});

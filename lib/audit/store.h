@@ -16,11 +16,12 @@ enum class Chain {
 };
 
 struct Health {
-  bool has_tried = false, has_failed = false;       // since the start
-  uint64_t lost = 0;                                // records, since the start
-  uint64_t waiting = 0;                             // records in memory
-  std::string why;                                  // empty: the records are written
-  std::vector<std::pair<std::string, Head>> heads;  // by the name of the chain
+  bool has_tried = false, has_failed = false;               // since the start
+  uint64_t lost = 0;                                        // records, since the start
+  uint64_t waiting = 0;                                     // records in memory
+  std::string why;                                          // empty: the records are written
+  std::vector<std::pair<std::string, Head>> heads;          // by the name of the chain
+  std::vector<std::pair<std::string, Head>> flushed_heads;  // these survive a power failure
 };
 
 class Store {

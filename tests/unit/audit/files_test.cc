@@ -191,6 +191,21 @@ TEST_CASE("pages give each record of all chains once, while more are written") {
   CHECK(read_page(directory.path, {.cursor = "a x"}).error().code() == Code::invalid);
 }
 
+TEST_CASE("the hash for the journal is that of a flushed record") {
+  const Directory directory;
+  const auto host = io::RealHost::create();
+  REQUIRE(host.ok());
+  const auto store = open_store(**host, {directory.path, {ServiceKind::mgmt, 1, 1}, 1 << 20});
+  const auto head = [&] { return store->health().flushed_heads.at(0).second; };
+  const auto has_head = [&] { return head().sequence != 0; };
+  while (!has_head()) (*host)->run_until(has_head, std::chrono::milliseconds(10));
+  std::string name;
+  uint64_t flushed_bytes = 0;
+  std::ifstream(directory.path + "/mgmt-changes.lock") >> name >> flushed_bytes;
+  CHECK(flushed_bytes == fs::file_size(directory.path + "/" + name));
+  CHECK(head().hash == directory.verdict().hash);
+}
+
 TEST_CASE("a second writer of a chain is refused") {
   const Directory directory;
   ChainWriter first(directory.path, "a", 1 << 20), second(directory.path, "a", 1 << 20);
