@@ -5,7 +5,7 @@
 #   upgrade_test.sh make FILE   makes one, with the programs of that release in front in PATH
 # Each node has one disk. Volumes and snapshots have content, shared and discarded parts, and tags. Everything was killed at once, with writes in the logs.
 # The cluster of level 7 has three nodes; it gets a fourth one here, and erasure coding. That of level 8 has four nodes, stripes, copies of the state, saved
-# indexes, a saved state, and a volume and a snapshot in the trash. That of level 9 has the same, with node keys and disks of format 1.3.
+# indexes, a saved state, and a volume and a snapshot in the trash. Those of levels 9 and 10 have the same, with node keys and disks of format 1.3.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh and upgrades.sh set and use
 set -euo pipefail
 make=''
