@@ -145,15 +145,23 @@ void DiskGuard::watch_in_use(LocalDisk& disk) {
     return take_out(disk, "it fails reads wherever it is asked");
   const DiskJudge& judge = watches_[disk.id].judge;
   if (judge.is_slow())
-    take_out(disk, "it is slow: nearly all of its requests take " + text(judge.latency()) +
-                       ", and should take less than " + text(limits.latency));
+    take_out(disk,
+             "it is slow: nearly all of its requests take " + text(judge.latency()) +
+                 ", and should take less than " + text(limits.latency),
+             true);
 }
 
-void DiskGuard::take_out(LocalDisk& disk, const std::string& why) {
+void DiskGuard::take_out(LocalDisk& disk, const std::string& why, bool is_only_slow) {
   Watch& watch = watches_[disk.id];
   if (watch.commanding || context_.now() < watch.command_at) return;
   watch.commanding = true;
   map::TakeDiskOut command;
+  // A slow copy is better than none. A suspension is refused for a disk that is needed, and ends
+  // when it is.
+  const map::Map& map = context_.map();
+  command.suspend =
+      is_only_slow && map.cluster.feature_level >= map::level_of_suspension &&
+      (map::why_not_suspended(map, disk.id).empty() || !map::dependent_on(map, disk.id).empty());
   command.disk = disk.id;
   command.start_id = context_.self.start_id;
   command.why = why;

@@ -58,7 +58,7 @@ class DiskGuard {
   void windows_over();
   void watch_in_use(LocalDisk& disk);
   void ask(LocalDisk& disk);
-  void take_out(LocalDisk& disk, const std::string& why);
+  void take_out(LocalDisk& disk, const std::string& why, bool is_only_slow = false);
   void care_for(const map::DiskCare& care);
   void follow_suspension(const map::DiskCare& care);
   bool is_missed(DiskId disk) const;
