@@ -19,6 +19,8 @@ std::span<const Focus> focuses() {
       {"templates", "drill=11", "one template can be healed, and another one cannot"},
       {"metadata", "w_rot=40 log_pages=128 think_ms=20 length=4 min_copies=2 slots=0 drill=0",
        "logs, slot tables and saved indexes decay among other faults"},
+      {"suspensions", "w_disk=60 discards_percent=30 older=0 drill=0",
+       "disks are suspended, follow in the background, and return"},
       {"rebuilds",
        "w_place=20 w_service=20 heal_s=1 discards_percent=30 tuning=1 buggify=1 drill=0",
        "copies leave and return among discards and crashes"},

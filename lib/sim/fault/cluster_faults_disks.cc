@@ -1,6 +1,7 @@
 // What goes wrong with the disks of a simulated cluster.
 #include <algorithm>
 
+#include "cluster/map/suspension.h"
 #include "sim/actor/planned_work.h"
 #include "sim/fault/cluster_faults.h"
 
@@ -11,6 +12,21 @@ using std::chrono::milliseconds;
 namespace {
 constexpr size_t disks_per_server_max = 3;
 constexpr auto ask_again_after = milliseconds(500);
+
+// The verdict of a server takes longer than most runs. The end of the faults ends the suspension.
+void suspend_any_disk(Cluster& cluster, const Cluster::Node& node, io::Random& draws) {
+  const auto& server = *node.server;
+  if (!server.member || server.host->paused() || server.disks.empty() ||
+      server.member->map().cluster.feature_level < map::level_of_suspension)
+    return;
+  const DiskId disk = server.disks[draws.below(server.disks.size())];
+  cluster.note("disk is to be suspended disk=" + std::to_string(disk));
+  const map::TakeDiskOut command{.disk = disk,
+                                 .why = "a fault",
+                                 .now_ms = server.host->host().clock.wall_ms(),
+                                 .suspend = true};
+  server.member->command(command, [](const Result<uint64_t>&) {});
+}
 }  // namespace
 
 void ClusterFaults::trouble_disk(const Draws& draws) {
@@ -46,7 +62,9 @@ void ClusterFaults::trouble_disk(const Draws& draws) {
     default: {
       io::SimDiskOptions slow = cluster_.setup.world.disk;
       slow.latency_mean = milliseconds(1 + draws->below(30));
+      if (draws->below(2) == 0) slow.command_time = slow.latency_mean / 4;
       disks.set_options(path, slow);
+      if (draws->below(2) == 0) suspend_any_disk(cluster_, any_storage_node(draws), *draws);
       return after(draws, 4000, [this, path] {
         cluster_.world.disks().set_options(path, cluster_.setup.world.disk);
       });

@@ -161,6 +161,9 @@ void DataCluster::start_server(ServerProcess& process) {
   server.disk_paths = process.paths;
   server.tuning = options.serve;
   server.store = options.store;
+  server.describe_disk = [this](const std::string&, map::Disk& row) {
+    row.solid_state = !options.hard_disks;
+  };
   auto started = server::Server::start(process.host->host(), std::move(server), *process.member);
   SP_ASSERT(started.ok());
   process.server = std::move(started).value();

@@ -25,6 +25,7 @@ struct ClusterOptions {
   uint64_t disk_slots = 0;  // likewise
   DiskId small_disk = 0;    // one that has
   uint64_t small_disk_bytes = 0;
+  bool hard_disks = false;
   uint64_t volume_bytes = 16u << 20;
   uint32_t clients = 2;
   uint32_t sharers = 0;  // further clients, that write the first one's volume at the same time

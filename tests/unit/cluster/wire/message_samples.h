@@ -245,6 +245,8 @@ inline void add_of_management(std::vector<Sample>& to) {
                        true,
                        {{{12, 13}, 14}},
                        {{15, Version(16, 17), 18}}});
+  add(to, T::ask_drive_state, AskDriveState{3});
+  add(to, T::drive_state_reply, DriveStateReply{DriveState::loaded});
 }
 
 // In the order of the rows.

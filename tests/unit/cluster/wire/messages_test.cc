@@ -74,7 +74,9 @@ constexpr TypeFacts type_facts[] = {
     {165, 191, 1, false, 0x0104},
     {192, 192, 11, false, 0x0400},
     {193, 193, 1, true, 0x0400},
-    {194, 223, 1, false, 0x0400},
+    {194, 194, 12, false, 0x0400},
+    {195, 195, 12, true, 0x0400},
+    {196, 223, 1, false, 0x0400},
     {224, 255, 1, false, 0x0000},
 };
 // clang-format on
@@ -194,6 +196,8 @@ constexpr BodyDigests body_digests[] = {
     {164, "pack", {0, 0, 0, 0xbf2bc721b43b4990}},
     {192, "inspect_copy", {0, 0, 0, 0x1dc9b83e97d1cd58}},
     {193, "inspect_copy_reply", {0x8e0288a1de3f2a14}},
+    {194, "ask_drive_state", {0, 0, 0, 0, 0xbf2bc721b43b4990}},
+    {195, "drive_state_reply", {0, 0, 0, 0, 0x5807db9acf80c06d}},
 };
 
 TEST_CASE("each of the 256 type numbers keeps its protocol, its roles and whether it is a reply") {
