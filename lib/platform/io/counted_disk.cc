@@ -12,7 +12,7 @@ namespace sp::io {
 
 namespace {
 
-constexpr size_t bytes_as_one_command = 256U << 10;
+constexpr size_t bytes_as_one_command = 128U << 10;
 
 class CountedDisk final : public Disk {
  public:
@@ -23,9 +23,15 @@ class CountedDisk final : public Disk {
   uint32_t alignment() const override { return disk_->alignment(); }
   DiskTraits traits() const override { return disk_->traits(); }
   void read(uint64_t offset, MutableBytes into, DiskDone done) override {
-    if (offset >= counts_->windowed_from && !window_.has_place())
-      return held_.push_back({offset, into, std::move(done)});
-    start_read(offset, into, std::move(done));
+    ++counts_->reads;
+    counts_->bytes_read += into.size();
+    DiskDone ticket = timed(std::move(done), into.size());
+    if (offset >= counts_->windowed_from) {
+      newest_->is_windowed = true;
+      if (!window_.has_place()) return held_.push_back({newest_, offset, into, std::move(ticket)});
+      window_.read_begins();
+    }
+    disk_->read(offset, into, std::move(ticket));
   }
   void write(uint64_t offset, Bytes from, DiskDone done) override {
     ++counts_->writes;
@@ -53,13 +59,14 @@ class CountedDisk final : public Disk {
  private:
   struct Call {
     DiskDone done;
-    Instant begun;
+    Instant asked, begun;
     Call* older = nullptr;  // of those in flight
     Call* newer = nullptr;
     size_t bytes = 0;
     bool is_windowed = false;
   };
   struct HeldRead {
+    Call* call = nullptr;
     uint64_t offset = 0;
     MutableBytes into;
     DiskDone done;
@@ -83,14 +90,16 @@ class CountedDisk final : public Disk {
     Call* call_;
   };
 
-  void start_read(uint64_t offset, MutableBytes into, DiskDone done) {
-    ++counts_->reads;
-    counts_->bytes_read += into.size();
-    disk_->read(offset, into,
-                timed(std::move(done), into.size(), offset >= counts_->windowed_from));
+  void start_held_reads(Instant now) {
+    for (; !held_.empty() && window_.has_place(); held_.pop_front()) {
+      HeldRead& read = held_.front();
+      read.call->begun = now;
+      window_.read_begins();
+      disk_->read(read.offset, read.into, std::move(read.done));
+    }
   }
 
-  DiskDone timed(DiskDone done, size_t bytes, bool is_windowed = false) {
+  DiskDone timed(DiskDone done, size_t bytes) {
     if (clock_ == nullptr) return done;
     if (free_.empty()) {
       calls_.push_back(std::make_unique<Call>());
@@ -99,15 +108,15 @@ class CountedDisk final : public Disk {
     Call* const call = free_.back();
     free_.pop_back();
     call->done = std::move(done);
-    call->begun = clock_->now();
+    call->asked = call->begun = clock_->now();
     call->bytes = bytes;
-    call->is_windowed = is_windowed;
-    if (is_windowed) window_.read_begins();
+    call->is_windowed = false;
     call->newer = nullptr;
     call->older = newest_;
     (newest_ != nullptr ? newest_->newer : oldest_) = call;
     newest_ = call;
-    if (counts_->in_flight++ == 0) counts_->busy_counted = counts_->oldest = call->begun;
+    if (counts_->in_flight++ == 0)
+      counts_->busy_counted = counts_->moved = counts_->oldest = call->begun;
     return Ticket(*this, call);
   }
 
@@ -118,13 +127,13 @@ class CountedDisk final : public Disk {
     DiskCounts& counts = *counts_;
     --counts.in_flight;
     counts.busy += now - std::exchange(counts.busy_counted, now);
-    if (call->older == nullptr) counts.oldest = now;
+    if (call->older == nullptr) counts.moved = now;
+    if (oldest_ != nullptr) counts.oldest = oldest_->asked;
     ++counts.ended[DiskCounts::place_of(now - call->begun)];
     counts.work += 1 + call->bytes / bytes_as_one_command;
     counts.errors += status.ok() ? 0 : 1;
     if (call->is_windowed) window_.read_ends(call->begun, now);
-    for (; !held_.empty() && window_.has_place(); held_.pop_front())
-      start_read(held_.front().offset, held_.front().into, std::move(held_.front().done));
+    start_held_reads(now);
     free_.push_back(call);
     call->done.call_once(Status(status));  // the disk may be gone after it
   }

@@ -18,10 +18,10 @@ struct DiskCounts {
 
   // Of reads, writes and flushes, with a clock only.
   uint64_t errors = 0;
-  uint64_t work = 0;  // one for each that has ended, and one for each 256 KiB of it
+  uint64_t work = 0;  // one for each that has ended, and one for each 128 KiB of it
   uint64_t in_flight = 0;
-  // When the oldest of those in flight became the oldest. So a queue alone does not make it old.
-  Instant oldest;
+  Instant oldest;   // when the oldest of those in flight was asked for, held reads included
+  Instant moved;    // when it became the oldest, so a queue alone does not make this old
   Duration busy{};  // with any of them in flight, up to busy_counted
   Instant busy_counted;
   std::array<uint32_t, 128> ended{};  // [i]: by how long they took, see time_of

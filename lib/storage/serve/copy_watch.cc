@@ -4,13 +4,18 @@
 
 namespace sp::serve {
 
+namespace {
+const DiskLimits& class_limits(const LocalDisk& disk) {
+  return disk.row.solid_state ? solid_limits : turning_limits;
+}
+}  // namespace
+
 CopyWatch::CopyWatch(Context& context) : context_(context) {
   context.exchange.serve<wire::AskDriveState>(
       [&context](const wire::AskDriveState& request, const Buffer&, const auto& reply) {
         const LocalDisk* const disk = context.disk(request.disk);
         if (disk == nullptr || !disk->counts) return reply({}, {});
-        const DiskLimits& limits = disk->row.solid_state ? solid_limits : turning_limits;
-        reply({disk->gauge.state(*disk->counts, limits, context.now())}, {});
+        reply({disk->gauge.state(*disk->counts, class_limits(*disk), context.now())}, {});
       });
 }
 
@@ -22,6 +27,16 @@ void CopyWatch::tick() {
   if (now < verdict_next_ || context_.map().index == 0) return;
   verdict_next_ = now + std::chrono::seconds(1);
   suspend_sick_disks();
+}
+
+// Each time that a drive hangs, another primary may evict it. Only its own server sees them all.
+void CopyWatch::epoch_begins(const map::DiskSet& row) {
+  for (const DiskId id : row.recovering) {
+    const LocalDisk* const disk = context_.disk(id);
+    if (disk != nullptr && disk->counts && std::ranges::count(row.base, id) != 0 &&
+        hangs(*disk->counts, class_limits(*disk), context_.now()))
+      context_.judge.note_timeout(id, disk->counts->moved);
+  }
 }
 
 void CopyWatch::ask(DiskId disk) {

@@ -14,6 +14,7 @@ class CopyWatch {
   explicit CopyWatch(Context& context);
 
   void tick();  // each limits::server_tick
+  void epoch_begins(const map::DiskSet& row);
   const std::vector<DiskId>& sick_disks() const { return sick_; }
 
  private:

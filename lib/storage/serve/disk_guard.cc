@@ -127,7 +127,7 @@ void DiskGuard::ask(LocalDisk& disk) {
 
 io::Duration DiskGuard::silent_for(const LocalDisk& disk) const {
   if (!disk.counts || disk.counts->in_flight == 0) return {};
-  return context_.now() - std::max(disk.counts->oldest, awake_since_);
+  return context_.now() - std::max(disk.counts->moved, awake_since_);
 }
 
 io::Duration DiskGuard::latency(const LocalDisk& disk) const {

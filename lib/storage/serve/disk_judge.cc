@@ -8,9 +8,6 @@ namespace {
 constexpr double nearly = 0.9;
 constexpr int64_t others_factor = 4;  // slower than them by so much
 constexpr int64_t load_divisor = 8;   // a disk that ends requests so much faster is only busy
-constexpr int64_t healthy_divisor =
-    32;                             // and with this, it is as fast as any of its class has to be
-constexpr int64_t hang_factor = 3;  // times the latency: no command of a working drive takes it
 
 io::Duration busy_time(const io::DiskCounts& counts, io::Instant now) {
   return counts.in_flight == 0 ? counts.busy : counts.busy + (now - counts.busy_counted);
@@ -32,6 +29,10 @@ DiskWindow window_between(const io::DiskCounts& before, const io::DiskCounts& af
   return window;
 }
 
+bool hangs(const io::DiskCounts& counts, const DiskLimits& limits, io::Instant now) {
+  return counts.in_flight > 0 && now - counts.moved >= 3 * limits.latency;
+}
+
 void DriveGauge::sample(const io::DiskCounts& counts, io::Instant now) {
   samples_[oldest_] = {now, busy_time(counts, now), counts.work};
   oldest_ = (oldest_ + 1) % samples_.size();
@@ -41,11 +42,9 @@ wire::DriveState DriveGauge::state(const io::DiskCounts& counts, const DiskLimit
                                    io::Instant now) const {
   const Sample& before = samples_[oldest_];
   const io::Duration busy = busy_time(counts, now) - before.busy;
-  const bool hangs = counts.in_flight > 0 && now - counts.oldest >= limits.latency * hang_factor;
-  if (hangs || busy * 2 < now - before.at) return wire::DriveState::inactive;
+  if (hangs(counts, limits, now) || busy * 2 < now - before.at) return wire::DriveState::inactive;
   const auto work = static_cast<int64_t>(counts.work - before.work);
-  return busy <= limits.latency / healthy_divisor * work ? wire::DriveState::loaded
-                                                         : wire::DriveState::working;
+  return busy <= limits.healthy_each * work ? wire::DriveState::loaded : wire::DriveState::working;
 }
 
 void DiskJudge::look(const DiskWindow& window, const std::vector<DiskWindow>& others,

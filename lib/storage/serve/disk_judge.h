@@ -18,10 +18,13 @@ namespace sp::serve {
 struct DiskLimits {
   io::Duration latency{};  // of nearly all requests
   io::Duration silence{};
+  io::Duration healthy_each{};  // see DiskWindow::each; no healthy drive under load needs more
 };
 // Solid state, or turning.
-constexpr DiskLimits solid_limits{std::chrono::milliseconds(200), std::chrono::seconds(5)};
-constexpr DiskLimits turning_limits{std::chrono::seconds(1), std::chrono::seconds(10)};
+constexpr DiskLimits solid_limits{std::chrono::milliseconds(200), std::chrono::seconds(5),
+                                  std::chrono::microseconds(1250)};
+constexpr DiskLimits turning_limits{std::chrono::seconds(1), std::chrono::seconds(10),
+                                    std::chrono::milliseconds(25)};
 
 struct DiskWindow {
   uint64_t ended = 0;         // requests
@@ -29,6 +32,9 @@ struct DiskWindow {
   io::Duration each{};        // time of the disk for a small one, whatever waited beside it
 };
 DiskWindow window_between(const io::DiskCounts& before, const io::DiskCounts& after);
+
+// No command of a working drive takes as long as its oldest one.
+bool hangs(const io::DiskCounts& counts, const DiskLimits& limits, io::Instant now);
 
 // The same measure over the last half second, for those who wait for the drive (copy_judge.h).
 class DriveGauge {

@@ -359,7 +359,10 @@ void ServerImpl::update_set(SetId set) {
       held_.insert(set);
     else
       held_.erase(set);
-    if (!row->activated) store_epoch(*row);
+    if (!row->activated) {
+      store_epoch(*row);
+      copy_watch_.epoch_begins(*row);
+    }
   }
   if (found != primaries_.end()) {
     const bool over = row == nullptr || row->epoch != found->second->epoch() ||

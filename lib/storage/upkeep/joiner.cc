@@ -92,10 +92,12 @@ bool Joiner::stands_still() const {
   Context& context = primary_.context();
   const auto is_overdue = [&] { return context.judge.is_overdue(disk_, moved_, context.now()); };
   const bool is_long = context.now() - moved_ >= limits::copy_timeout * object_patience;
+  // No write could go on sooner without this copy.
+  const bool is_patient = follows_ || primary_.row().acting.size() < primary_.min_copies();
   switch (step_) {
     case Step::beginning:
     case Step::draining:
-    case Step::finishing: return is_overdue() && (is_long || !follows_);
+    case Step::finishing: return is_overdue() && (is_long || !is_patient);
     case Step::sending: return is_overdue() && is_long;
     case Step::checking:
       return primary_.context().now() - check_->last_progress() >=
@@ -462,10 +464,14 @@ void Joiner::end_catch_up() {
 
 // True: a round is due.
 bool Joiner::plan_catch_up() {
-  if (round_to_ > caught_up_to_) return true;
-  round_to_ = std::min(primary_.decided_to(), primary_.disk().store->decided_to(primary_.set()));
-  next_ = primary_.context().now() + catch_up_pause;
-  return false;
+  const io::Instant now = primary_.context().now();
+  if (now - sampled_at_ >= catch_up_pause) {
+    const Version shown = primary_.disk().store->decided_to(primary_.set());
+    const bool is_fresh = now - std::exchange(sampled_at_, now) < 3 * catch_up_pause;
+    round_to_ = is_fresh ? sampled_ : Version();
+    sampled_ = std::min(primary_.decided_to(), shown);
+  }
+  return round_to_ > caught_up_to_;
 }
 
 // The row has changed since the copy was told of it, so its promotion would be refused.

@@ -108,6 +108,7 @@ class Joiner {
   void read_run(std::shared_ptr<Chunk> chunk);
   void send_object(std::shared_ptr<Chunk> chunk, const wire::InspectCopyReply& copy);
   void send_chunk(std::shared_ptr<Chunk> chunk);
+  void list_blocks(wire::RecoverObject& request, const store::ObjectState& now) const;
   void send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectState& now);
   void chunk_applied(std::shared_ptr<Chunk> chunk, Result<wire::RecoverObjectReply> reply);
   void drain();
@@ -126,6 +127,8 @@ class Joiner {
   DiskId disk_;
   bool follows_;
   Version round_to_, caught_up_to_;  // of this catch-up round, and of the last one
+  Version sampled_;                  // decided at sampled_at_, for the next round
+  io::Instant sampled_at_{INT64_MIN / 2};
   Step step_ = Step::resting;
   uint32_t round_ = 0;
   bool cleared_ = false;  // the copy had nothing when it began

@@ -246,6 +246,23 @@ void Joiner::send_chunk(std::shared_ptr<Chunk> chunk) {
                                       });
 }
 
+// The copy removes the blocks that are not listed. A catch-up removes none from an object that a
+// later round sends again: the note or the hole that replaces them may be too new for this round.
+void Joiner::list_blocks(wire::RecoverObject& request, const store::ObjectState& now) const {
+  if (!follows_ || now.changed <= round_to_) {
+    request.blocks.reserve(now.blocks.size());
+    for (const auto& block : now.blocks)
+      request.blocks.push_back({block.block, block.version, block.crc});
+    return;
+  }
+  request.changed = round_to_;
+  for (uint16_t block = 0; block < uint16_t{limits::blocks_per_object}; ++block)
+    request.blocks.push_back({block, round_to_, 0});
+  for (const auto& block : now.blocks)
+    if (block.version <= round_to_)
+      request.blocks[block.block] = {block.block, block.version, block.crc};
+}
+
 void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectState& now) {
   Copy* const copy = primary_.find_copy(disk_);
   if (copy == nullptr && gets_live_writes()) return fail("the copy is gone");
@@ -260,11 +277,7 @@ void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectStat
   request.blocks_used_max = blocks_used_max();
   request.object = chunk->state.object;
   request.changed = std::max(now.changed, chunk->state.changed);
-  if (follows_) request.changed = std::min(request.changed, round_to_);
-  request.blocks.reserve(now.blocks.size());
-  // A block that is too new for a catch-up is not carried, so its version has no effect.
-  for (const auto& block : now.blocks)
-    request.blocks.push_back({block.block, std::min(block.version, request.changed), block.crc});
+  list_blocks(request, now);
   Buffer data = chunk->data;
   const auto is_current = [this, &now](const store::BlockState& read) {
     const auto listed =

@@ -172,6 +172,27 @@ TEST_CASE("queues: a loaded drive that hangs is evicted as soon as an idle one")
   rig.stop();
 }
 
+TEST_CASE("queues: flash that needs 100 ms for each of many commands is not taken for loaded") {
+  QueueRig rig(false);
+  rig.fill_first_volume();
+  rig.world.disks().set_options(rig.servers[2].paths[0], {.latency_base = milliseconds(100)});
+  rig.start({.depth = 64});
+  rig.start({.writes = true, .depth = 32});
+  CHECK(rig.world.run_until([&] { return rig.is_suspended(3); }, seconds(20)));
+  rig.stop();
+}
+
+TEST_CASE("queues: a drive that hangs is suspended, whichever primaries have waited for it") {
+  QueueRig rig(false);
+  for (uint64_t object = 0; object < 4; ++object) {
+    REQUIRE_FALSE(rig.is_suspended(3));
+    rig.world.disks().stall(rig.servers[2].paths[0], seconds(2));
+    REQUIRE(rig.write(object * limits::blocks_per_object, 7).ok());
+    rig.world.run_for(seconds(5));
+  }
+  CHECK(rig.is_suspended(3));
+}
+
 TEST_CASE("queues: a server that stutters is suspended, and blames nobody else") {
   for (const uint32_t depth : {1, 16}) {
     QueueRig rig(false);
