@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "mgmt/planning/settings.h"
 #include "mgmt/requests/context.h"
 
 namespace sp::mgmt {
@@ -49,8 +50,15 @@ Reply bucket_delete(Context& context, BucketDelete request) {
   return context.commit(map::DeleteBucket{request.bucket});
 }
 
+Reply create_with_pairs(Context& context, map::SetBucket set) {
+  SP_AWAIT_CHECK(context.put_pairs(set.name, set.set));
+  co_return context.ok();
+}
+
 Reply bucket_set(Context& context, BucketSet request, Fields& faults) {
-  SP_CHECK(find_bucket(context.map(), request.bucket));
+  const auto bucket = find_bucket(context.map(), request.bucket);
+  // So that one command changes a setting.
+  if (request.bucket != settings_bucket || request.run_if_version_is) SP_CHECK(bucket);
   map::SetBucket set{request.bucket, request.run_if_version_is, {}};
   const Value& pairs = request.set.received;
   if (!pairs.is_null() && pairs.object() == nullptr) faults.wrong("set", "an object of texts");
@@ -69,6 +77,7 @@ Reply bucket_set(Context& context, BucketSet request, Fields& faults) {
     faults.fault(fmt::format("set: {} bytes in one request, at most {}", bytes,
                              limits::raft_command_bytes_max - 1024));
   SP_CHECK(faults.finish());
+  if (!bucket.ok()) return create_with_pairs(context, set);
   if (!context.careful()) context.name_stale(names::other_version);
   return context.commit(set);
 }

@@ -12,7 +12,8 @@
 
 namespace sp::mgmt {
 
-Status check_joins_no_stranger(Context& context, VolumeId volume, const std::string& tenant) {
+Status check_joins_no_stranger(Context& context, VolumeId volume, const std::string& tenant,
+                               Safeguards& safeguards) {
   const map::Map& map = context.map();
   const auto config = care_config_of(care_text_of(map));
   if (!config.ok() || map::is_snapshot(map, volume)) return {};
@@ -40,10 +41,10 @@ Status check_joins_no_stranger(Context& context, VolumeId volume, const std::str
   if (own == groups.begin()) return {};
   const std::string other = shown_name(map, map.volumes.at(machine.others[0]));
   if (own != groups.end() && !groups[0].indexes.empty())
-    return Error(Code::refused,
-                 fmt::format("it would become one virtual machine {} with '{}', and they have no "
-                             "recovery point in common; change the tags of one, or give --merge",
-                             label, other));
+    return safeguards.check({fmt::format("it would become one virtual machine {} with '{}', and "
+                                         "they have no recovery point in common",
+                                         label, other),
+                             "change the tags of one", "--merge"});
   context.note(fmt::format("it is now one virtual machine {} with '{}'", label, other));
   return {};
 }

@@ -132,8 +132,8 @@ Task<Status> check_unused_elsewhere(Context& context, std::string tenant) {
   co_return {};
 }
 
-Status check_access_ends(const map::Map& map, const map::Volume& volume,
-                         const std::string& tenant) {
+Status check_access_ends(const map::Map& map, const map::Volume& volume, const std::string& tenant,
+                         Safeguards& safeguards) {
   const auto next = map.tenants.find(tenant);
   for (const VolumeId id : rows_that_change_owner(map, volume)) {
     std::string_view use = volume.tenant.empty() ? "" : any_use(map, id), user = volume.tenant;
@@ -146,11 +146,11 @@ Status check_access_ends(const map::Map& map, const map::Volume& volume,
     }
     if (use.empty()) continue;
     const bool may_be_kept = volume.tenant.empty() || tenant.empty() || id != volume.id;
-    return Error(Code::refused,
-                 fmt::format("'{}' is {}, so tenant '{}' could still use it; {} it first{}",
-                             shown_name(map, map.volumes.at(id)), use, user,
-                             use == "exported" ? "unexport" : "detach",
-                             may_be_kept ? ", or give --keep-access" : ""));
+    const Risk risk{fmt::format("'{}' is {}, so tenant '{}' could still use it",
+                                shown_name(map, map.volumes.at(id)), use, user),
+                    use == "exported" ? "unexport it first" : "detach it first", "--keep-access"};
+    if (!may_be_kept) return Error(Code::refused, risk.what + "; " + risk.remedy);
+    SP_CHECK(safeguards.check(risk));
   }
   return {};
 }

@@ -3,6 +3,7 @@
 #pragma once
 #include <string>
 
+#include "mgmt/planning/safeguards.h"
 #include "mgmt/requests/context.h"
 
 namespace sp::mgmt {
@@ -12,7 +13,8 @@ Task<Result<uint32_t>> choose_generation(Context& context, std::string tenant);
 // Code::refused if the customer has a volume or snapshot in another member.
 Task<Status> check_unused_elsewhere(Context& context, std::string tenant);
 
-// Code::refused if a host of a former owner could still use the volume or one of its snapshots.
-Status check_access_ends(const map::Map& map, const map::Volume& volume, const std::string& tenant);
+// It is a risk if a host of a former owner could still use the volume or one of its snapshots.
+Status check_access_ends(const map::Map& map, const map::Volume& volume, const std::string& tenant,
+                         Safeguards& safeguards);
 
 }  // namespace sp::mgmt

@@ -14,6 +14,7 @@
 #include "mgmt/planning/machines.h"
 #include "mgmt/planning/target_views.h"
 #include "mgmt/requests/context.h"
+#include "mgmt/requests/safeguard_log.h"
 
 namespace sp::mgmt {
 
@@ -197,11 +198,17 @@ Reply volume_set_tenant(Context& context, SpVolumeSetTenant request) {
   SP_CO_TRY(const map::Volume* const volume, volume_or_snapshot(context, request.volume));
   const VolumeId id = volume->id;
   const bool has_tag = volume->tags.contains(map::owner_tag);
+  const std::string change =
+      fmt::format("the tenant of '{}' has changed", shown_name(context.map(), *volume));
+  Safeguards safeguards{leniency_of(context.map())};
   if (tenant != volume->tenant || (has_tag && tenant.empty())) {
-    if (!request.keep_access) SP_CO_CHECK(check_access_ends(context.map(), *volume, tenant));
-    if (!request.merge) SP_CO_CHECK(check_joins_no_stranger(context, id, tenant));
+    if (!request.keep_access)
+      SP_CO_CHECK(check_access_ends(context.map(), *volume, tenant, safeguards));
+    if (!request.merge) SP_CO_CHECK(check_joins_no_stranger(context, id, tenant, safeguards));
   }
   SP_AWAIT_CHECK(context.propose(map::SetVolumeTenant{id, tenant}));
+  SP_AWAIT_DONE(
+      tell_safeguard(context, SafeguardEvent::warned, warnings_text(change, safeguards.warnings)));
   if (!has_tag || context.map().cluster.feature_level >= map::level_of_owners)
     co_return context.ok();
   map::UpdateVolume untag{.volume = id};

@@ -18,6 +18,7 @@
 #include "mgmt/requests/moving.h"
 #include "mgmt/requests/permits.h"
 #include "mgmt/requests/reassign.h"
+#include "mgmt/requests/safeguard_log.h"
 
 namespace sp::mgmt {
 
@@ -97,10 +98,15 @@ Reply volume_undelete(Context& context, SpVolumeUndelete request, Fields& faults
   SP_CO_CHECK(found);
   const VolumeId id = (*found)->volume;
   const std::string old_name = text_of(context.map(), id, (*found)->name);
+  Safeguards safeguards{leniency_of(context.map())};
   if (!request.merge)
-    SP_CO_CHECK(check_joins_no_stranger(context, id, context.map().volumes.at(id).tenant));
+    SP_CO_CHECK(
+        check_joins_no_stranger(context, id, context.map().volumes.at(id).tenant, safeguards));
   SP_AWAIT(const auto index, context.propose(map::RestoreVolume{id, request.name.value_or("")}));
   log_trash_event(context, "a deleted volume or snapshot is back", old_name);
+  SP_AWAIT_DONE(
+      tell_safeguard(context, SafeguardEvent::warned,
+                     warnings_text("'" + old_name + "' is undeleted", safeguards.warnings)));
   SP_AWAIT_CHECK(context.confirm(index));
   const map::Map& map = context.map();
   VolumeCreated answer{{map.index}, global_id(map, id)};

@@ -14,8 +14,10 @@
 #include "mgmt/moves/departure_plan.h"
 #include "mgmt/moves/move_engine.h"
 #include "mgmt/requests/in_use.h"
+#include "mgmt/requests/safeguard_log.h"
 #include "mgmt/system/arrival_space.h"
 #include "mgmt/system/locator.h"
+#include "mgmt/system/move_guards.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 
@@ -288,6 +290,9 @@ class MemberMove final : public MoveEngine {
     log_step(3, "a move checks that the hosts and the disks are ready");
     SP_AWAIT(const auto answer,
              ask_peer(core_, to(), check_request(map(), row(), all, core_.time_ms(), nullptr)));
+    // The destination may have changed since the move began.
+    SP_AWAIT_DONE(
+        record_safeguard(core_, SafeguardEvent::warned, guards_text(map(), row(), answer)));
     // A host that cannot reach the destination would hang after the move.
     for (size_t i = 0; i < all.attachments.size(); ++i) {
       const map::SystemClient& client = all.attachments[i].client;

@@ -15,6 +15,7 @@
 #include "mgmt/planning/target_views.h"
 #include "mgmt/planning/trash_room.h"
 #include "mgmt/requests/context.h"
+#include "mgmt/requests/safeguard_log.h"
 #include "mgmt/status/audit_warnings.h"
 #include "mgmt/status/client_warnings.h"
 #include "mgmt/status/disk_warnings.h"
@@ -223,6 +224,7 @@ Findings put_parts(Json& json, Context& context, const Result<Reports>& reports)
     disk_warnings(map, known, context.time_ms(), findings);
     small_device_warnings(map, known, findings);
     find_early_deletions(map, now_ms, findings);
+    find_safeguard_events(map, now_ms, findings);
     job_warnings(context, findings);
     drives.find(findings);
   }

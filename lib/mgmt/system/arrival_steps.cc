@@ -73,7 +73,6 @@ Status check_arrival(Core& core, const CheckStep& step) {
     return Error(Code::refused, "its clock differs by more than a minute; set the clocks");
   SP_CHECK(check_keys_of_nodes(core.map()));
   SP_CHECK(check_moved_rows(core, step.move.value, step.manifest.value));
-  SP_CHECK(check_guards(core.map(), step));
   return check_same_care(core.map(), step);
 }
 
@@ -110,13 +109,20 @@ const map::Arrival* find_arrival(const map::Map& map, map::MoveId id) {
   return row == map.arrivals.end() ? nullptr : &row->second;
 }
 
-Step::Reply answer_check(Core& core, ClusterId, CheckStep step) {
+Step::Reply answer_check(Core& core, ClusterId from, CheckStep step) {
   CheckStep::Answer answer;
   // The source learns in its next step that the move has ended here.
   if (const map::Arrival* const row = find_arrival(core.map(), step.move.value);
       row != nullptr && row->phase != map::ArrivalPhase::expected)
     co_return encode(answer);
   SP_CO_CHECK(check_arrival(core, step));
+  const auto warnings = check_guards(core.map(), step, member_name(core.map(), from));
+  if (!warnings.ok()) {
+    if (!step.may_stay) co_return warnings.error();
+    answer.refusal = warnings.error().message();
+    co_return encode(answer);
+  }
+  answer.warnings = *warnings;
   if (step.bytes)
     SP_AWAIT_CHECK(reserve_space(core, step));
   else
@@ -220,6 +226,8 @@ void CheckStep::fields(Schema& v) {
   v("protection", protection);
   v("keepsMachine", keeps_machine, as::newer);
   v("generations", generations);
+  v("leniency", leniency, as::optional);
+  v("mayStay", may_stay, as::optional);
   v("bytes", bytes);
   v("images", images);
   v("underWay", under_way);
@@ -229,6 +237,8 @@ void CheckStep::fields(Schema& v) {
 void CheckStep::Answer::fields(Schema& v) {
   v("guards", has_guards, as::optional);
   v("up", up);
+  v("warnings", warnings, as::optional);
+  v("refusal", refusal, as::optional);
   v.check(!up || std::ranges::all_of(*up, &Value::boolean), "up: expected booleans");
 }
 

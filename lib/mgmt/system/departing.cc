@@ -13,10 +13,12 @@
 #include "mgmt/planning/forms.h"
 #include "mgmt/planning/security_points.h"
 #include "mgmt/requests/reassign.h"
+#include "mgmt/requests/safeguard_log.h"
 #include "mgmt/system/arrival_space.h"
 #include "mgmt/system/departure_needs.h"
 #include "mgmt/system/locator.h"
 #include "mgmt/system/machine.h"
+#include "mgmt/system/move_guards.h"
 #include "mgmt/system/passing.h"
 #include "platform/base/planted.h"
 
@@ -163,19 +165,29 @@ Reply begin_new_departure(Context& context, DepartureWish wish) {
   SP_CO_TRY(const PlannedDeparture plan,
             plan_departure(core, wish, context.caller().tenant, usage));
   SP_CO_CHECK(check_not_attached(core.map(), wish));
+  CheckStep::Answer answer;
   {
     SP_CO_TRY(const io::AtExit place, wait_for_members(context));
-    SP_AWAIT_VALUE(const Status confirmed, confirm_departure(core, plan));
+    SP_AWAIT_VALUE(const auto confirmed, confirm_departure(core, plan));
     if (!confirmed.ok()) co_return member_error(confirmed.error());
+    answer = *confirmed;
   }
   // The map has changed meanwhile. A move that will be refused must not fence a host first.
   if (is_overtaken(core.map(), plan.row)) SP_AWAIT_RETURN(begin_departure(context, wish));
   SP_CO_CHECK(check_not_attached(core.map(), wish));
-  if (!wish.is_dry_run) {
-    SP_AWAIT_CHECK(detach_others(context, wish));
-    SP_AWAIT_CHECK(context.propose(map::BeginDeparture{plan.row}));
-    core.shared<MoveProgress>().departures[plan.row.id].bytes_left = plan.own_bytes;
+  const std::string warning = guards_text(core.map(), plan.row, answer);
+  if (wish.is_dry_run) {
+    if (!warning.empty()) context.note(warning);
+    co_return departure_json(core.map(), plan);
   }
+  SP_AWAIT_CHECK(detach_others(context, wish));
+  if (!answer.refusal.empty()) {
+    SP_AWAIT_DONE(tell_safeguard(context, SafeguardEvent::stayed, warning));
+    co_return context.ok();
+  }
+  SP_AWAIT_CHECK(context.propose(map::BeginDeparture{plan.row}));
+  core.shared<MoveProgress>().departures[plan.row.id].bytes_left = plan.own_bytes;
+  SP_AWAIT_DONE(tell_safeguard(context, SafeguardEvent::warned, warning));
   co_return departure_json(core.map(), plan);
 }
 
@@ -232,12 +244,13 @@ Result<PlannedDeparture> plan_departure(Core& core, const DepartureWish& wish,
   // A cloud must be able to start a virtual machine in a member that has a disk down.
   plan.question =
       check_request(map, plan.row, plan.manifest, core.time_ms(), &bytes, !wish.is_for_cloud);
+  plan.question.may_stay = wish.may_stay;
   if (map.cluster.feature_level < map::level_of_owners)
     plan.row.keeps_protection = plan.row.keeps_machine = false;
   return plan;
 }
 
-Task<Status> confirm_departure(Core& core, PlannedDeparture plan) {
+Task<Result<CheckStep::Answer>> confirm_departure(Core& core, PlannedDeparture plan) {
   const VolumeId volume = plan.row.volumes.empty() ? plan.row.snapshot : plan.row.volumes.front();
   const std::string id = "~" + global_id(core.map(), volume);
   const bool has_generations =
@@ -245,13 +258,13 @@ Task<Status> confirm_departure(Core& core, PlannedDeparture plan) {
         return map::owner_named(core.map(), row.tenant).generation != 0;
       });
   SP_AWAIT(const auto answer, ask_peer(core, plan.row.to, std::move(plan.question)));
-  if (has_generations && !answer.has_guards)
+  if (has_generations && !answer.has_guards && answer.refusal.empty())
     co_return Error(Code::refused,
                     "the destination cannot tell the tenant from an earlier one of "
                     "its name; upgrade that member");
   // An outdated row that moves on would seem as new as the real one (system/outdated.cc).
   SP_AWAIT_VALUE(const ClusterId other, find_namesake(core, id));
-  if (other == 0 || SP_PLANTED_BUG(departure_of_outdated_volume)) co_return {};
+  if (other == 0 || SP_PLANTED_BUG(departure_of_outdated_volume)) co_return answer;
   co_return Error(Code::transient,
                   fmt::format("'{}' may be the owner of {}: try again when it has answered",
                               member_name(core.map(), other), id));

@@ -16,7 +16,9 @@ struct DepartureWish {
   // What becomes of attachments at clients that do not belong to the destination: "export" keeps
   // them, "fail" refuses the move, and "detach" and "detachForce" end them first.
   std::string on_attached = "export";
-  bool may_stay = false;      // it is no fault under the careful rules if it is there already
+  // The caller only wants to use it at the destination. So it is no fault if it is there already,
+  // or if a guard (move_guards.h) keeps it here.
+  bool may_stay = false;
   bool with_remains = false;  // a snapshot takes along what else is left of its deleted volume
   bool allows_weaker = false, merges = false;
   bool is_for_cloud = false;  // the volumes follow a virtual machine that a cloud has moved
@@ -35,7 +37,7 @@ Result<PlannedDeparture> plan_departure(Core& core, const DepartureWish& wish,
                                         const std::string& tenant, const Usage& usage);
 
 // Asks the destination, and makes sure that no other member owns the volume.
-Task<Status> confirm_departure(Core& core, PlannedDeparture plan);
+Task<Result<CheckStep::Answer>> confirm_departure(Core& core, PlannedDeparture plan);
 
 // Answers the request when the move has begun. A move that cannot succeed changes nothing.
 Reply begin_departure(Context& context, DepartureWish wish);

@@ -11,6 +11,8 @@
 #include "cluster/map/replica_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/planning/machines.h"
+#include "mgmt/planning/safeguards.h"
+#include "mgmt/requests/safeguard_log.h"
 #include "mgmt/system/machine.h"
 #include "platform/base/planted.h"
 
@@ -33,7 +35,9 @@ Protections protections_to_keep(const map::Map& map, const map::Departure& depar
   return all;
 }
 
-Status check_keeps_protection(const map::Map& map, const CheckStep& step) {
+Status check_keeps_protection(const map::Map& map, const CheckStep& step, Safeguards& safeguards) {
+  // Clusters below feature level 10 rely on this refusal.
+  const bool never_encrypts = step.encrypts && !map.cluster.encrypts_disks;
   Protections wanted = step.protection ? step.protection->value : Protections();
   // The source is still encrypting its disks, or is of version 0.2.0 and says only this.
   if (step.encrypts) {
@@ -46,18 +50,19 @@ Status check_keeps_protection(const map::Map& map, const CheckStep& step) {
     const auto row = map.templates.find(name);
     if (row == map.templates.end() || SP_PLANTED_BUG(move_ignores_protection)) continue;
     const map::Protection here = map::protection_of(map, row->second.group);
+    const bool is_clear = before.is_encrypted && !here.is_encrypted;
     if (const std::string loss = map::weakening(before, here); !loss.empty())
-      return Error(Code::refused,
-                   fmt::format("template '{}' has {}; {}, or give --allow-weaker", name, loss,
-                               before.is_encrypted && !here.is_encrypted
-                                   ? "run 'sp-encrypt start --all --wait' there"
-                                   : "choose another template or member"));
-    if (here.acting < std::min(before.acting, before.copies))
-      return Error(
-          Code::transient,
-          fmt::format("template '{}' has only {} of its {} copies just now; try again when it "
-                      "has recovered, or give --allow-weaker",
-                      name, here.acting, here.copies));
+      SP_CHECK(safeguards.check(
+          {.what = fmt::format("template '{}' has {}", name, loss),
+           .remedy = is_clear ? "run 'sp-encrypt start --all --wait' there"
+                              : "choose another template or member",
+           .option = "--allow-weaker",
+           .warns_from = is_clear && never_encrypts ? Leniency::by_setting : Leniency::by_level}));
+    if (here.acting < std::min({before.acting, before.copies, here.copies}))
+      SP_CHECK(
+          safeguards.check({fmt::format("template '{}' has only {} of its {} copies just now", name,
+                                        here.acting, here.copies),
+                            "try again when it has recovered", "--allow-weaker", Code::transient}));
   }
   return {};
 }
@@ -85,7 +90,7 @@ bool run_on_one_host(const map::Map& map, const map::Manifest& manifest,
   });
 }
 
-Status check_keeps_machine(const map::Map& map, const CheckStep& step) {
+Status check_keeps_machine(const map::Map& map, const CheckStep& step, Safeguards& safeguards) {
   SP_TRY(const care::Config config, care_config_of(care_text_of(map)));
   const map::Manifest& manifest = step.manifest.value;
   std::set<std::string> checked;
@@ -111,11 +116,10 @@ Status check_keeps_machine(const map::Map& map, const CheckStep& step) {
     if (machine.others.empty() || !step.keeps_machine || care::is_unique_label(label) ||
         run_on_one_host(map, manifest, machine.others) || SP_PLANTED_BUG(move_merges_machines))
       continue;
-    return Error(
-        Code::refused,
-        fmt::format("'{}' would become one virtual machine {} with '{}'; change the tags of "
-                    "one of them, or give --merge if they are one",
-                    shown_name(moved), label, shown_name(map, map.volumes.at(machine.others[0]))));
+    SP_CHECK(safeguards.check(
+        {fmt::format("'{}' would become one virtual machine {} with '{}'", shown_name(moved), label,
+                     shown_name(map, map.volumes.at(machine.others[0]))),
+         "change the tags of one of them", "--merge if they are one"}));
   }
   return {};
 }
@@ -129,12 +133,14 @@ void add_guards(CheckStep& step, const map::Map& map, const map::Departure& depa
   if (departure.keeps_protection)
     step.protection.emplace().value = protections_to_keep(map, departure, manifest, counts_acting);
   step.keeps_machine = departure.keeps_machine;
+  step.leniency = static_cast<uint32_t>(leniency_of(map));
   auto& generations = step.generations.emplace();
   for (const map::MovedRow& row : manifest.rows)
     if (!row.tenant.empty()) generations[row.tenant] = map::owner_named(map, row.tenant).generation;
 }
 
-Status check_guards(const map::Map& map, const CheckStep& step) {
+Result<std::vector<std::string>> check_guards(const map::Map& map, const CheckStep& step,
+                                              const std::string& source) {
   // The beacons would not admit its mover.
   if (!step.generations && map.cluster.feature_level >= map::level_of_owners)
     return Error(
@@ -143,8 +149,21 @@ Status check_guards(const map::Map& map, const CheckStep& step) {
             "it has feature level {}, which the source does not support; upgrade the source",
             map.cluster.feature_level));
   SP_CHECK(check_keeps_owners(map, step));
-  SP_CHECK(check_keeps_protection(map, step));
-  return check_keeps_machine(map, step);
+  Safeguards safeguards{static_cast<Leniency>(step.leniency), source};
+  SP_CHECK(check_keeps_protection(map, step, safeguards));
+  SP_CHECK(check_keeps_machine(map, step, safeguards));
+  return safeguards.warnings;
+}
+
+std::string guards_text(const map::Map& map, const map::Departure& departure,
+                        const CheckStep::Answer& answer) {
+  const auto row =
+      map.volumes.find(departure.volumes.empty() ? departure.snapshot : departure.volumes[0]);
+  if (row == map.volumes.end()) return "";
+  const std::string move = fmt::format("the move of '{}' to '{}'", shown_name(map, row->second),
+                                       member_name(map, departure.to));
+  if (answer.refusal.empty()) return warnings_text(move + " is allowed", answer.warnings);
+  return fmt::format("{} is left out, and its host uses it where it is: {}", move, answer.refusal);
 }
 
 }  // namespace sp::mgmt

@@ -8,7 +8,12 @@ namespace sp::mgmt {
 // The step has its manifest. `counts_acting`: copies that are out of sync count as missing.
 void add_guards(CheckStep& step, const map::Map& map, const map::Departure& departure,
                 bool counts_acting);
-// The templates of the manifest exist. Code::refused names the option that accepts the change.
-Status check_guards(const map::Map& map, const CheckStep& step);
+// The templates of the manifest exist. Returns the warnings, or a refusal that names its ways out.
+Result<std::vector<std::string>> check_guards(const map::Map& map, const CheckStep& step,
+                                              const std::string& source);
+
+// At the source, for requests/safeguard_log.h: the warnings or the refusal in the answer, if any.
+std::string guards_text(const map::Map& map, const map::Departure& departure,
+                        const CheckStep::Answer& answer);
 
 }  // namespace sp::mgmt

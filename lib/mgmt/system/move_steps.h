@@ -19,6 +19,8 @@ struct CheckStep {
   struct Answer {
     bool has_guards = false;                 // see move_guards.h; version 0.2.0 has none
     std::optional<std::vector<Value>> up{};  // a boolean for each attachment of the manifest
+    std::vector<std::string> warnings{};     // of the safeguards
+    std::string refusal{};                   // of a guard, with `may_stay`; nothing else is set
     bool is_up(size_t attachment) const;     // its client is connected to the destination
     void fields(Schema& v);
   };
@@ -32,6 +34,8 @@ struct CheckStep {
   bool encrypts = false, keeps_machine = false;
   std::optional<Packed<Protections>> protection{};
   std::optional<std::map<std::string, uint32_t>> generations{};  // by tenant
+  uint32_t leniency = 0;  // the source's (planning/safeguards.h); version 0.3.0 ignores it
+  bool may_stay = false;  // the refusal of a guard is an answer, and no error
   // See arrival_space.h. Without `bytes`, the destination checks its disk sets instead.
   std::optional<Packed<BytesByTemplate>> bytes{}, new_bytes{};
   std::optional<Packed<ImageBytes>> images{};

@@ -8,8 +8,10 @@
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
 #include "mgmt/requests/job.h"
+#include "mgmt/requests/safeguard_log.h"
 #include "mgmt/system/departing.h"
 #include "mgmt/system/machine.h"
+#include "mgmt/system/move_guards.h"
 
 namespace sp::mgmt {
 
@@ -64,12 +66,18 @@ ClusterId pulled_to(Core& core, const Pulls& pulls, const map::Departure& machin
 
 Task<Status> pull_machine(Core& core, Pulls& pulls, VolumeId volume, ClusterId to) {
   SP_AWAIT_VALUE(const Usage usage, core.count_usage());
-  const DepartureWish wish{.volume = volume, .to = to, .is_for_cloud = true};
+  const DepartureWish wish{.volume = volume, .to = to, .may_stay = true, .is_for_cloud = true};
   SP_CO_TRY(const PlannedDeparture plan, plan_departure(core, wish, "", usage));
-  SP_AWAIT_CHECK(confirm_departure(core, plan));
+  SP_AWAIT(const CheckStep::Answer answer, confirm_departure(core, plan));
   if (!core.active() || pulled_to(core, pulls, plan.row) != to) co_return {};
+  const std::string warning = guards_text(core.map(), plan.row, answer);
+  if (!answer.refusal.empty()) {
+    SP_AWAIT_DONE(record_safeguard(core, SafeguardEvent::stayed, warning));
+    co_return Error(Code::refused, answer.refusal);
+  }
   SP_AWAIT_CHECK(core.propose(map::BeginDeparture{plan.row}));
   core.shared<MoveProgress>().departures[plan.row.id].bytes_left = plan.own_bytes;
+  SP_AWAIT_DONE(record_safeguard(core, SafeguardEvent::warned, warning));
   co_return {};
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <numeric>
 #include <optional>
 #include <set>
 
@@ -243,9 +244,21 @@ class Drain {
     handled_.insert(name);
     std::ranges::stable_sort(destinations_, std::greater(), &Destination::free_bytes);
     std::optional<Error> why;
-    for (Destination& destination : destinations_) {
-      const auto begun =
-          ask(row["globalId"].text_or_empty(), is_snapshot, destination.name, values_.dry_run);
+    const std::string id = row["globalId"].text_or_empty();
+    const size_t count = destinations_.size();
+    std::vector<size_t> turns(count);
+    std::iota(turns.begin(), turns.end(), 0);
+    for (size_t turn = 0; turn < turns.size(); ++turn) {
+      Destination& destination = destinations_[turns[turn]];
+      // A member of which a safeguard warns gets its turn after all others.
+      const bool has_choice = count > 1 && turn < count;
+      auto begun = ask(id, is_snapshot, destination.name, values_.dry_run || has_choice);
+      if (has_choice && begun.ok() && !(*begun)["note"].is_null()) {
+        turns.push_back(turn);
+        continue;
+      }
+      if (has_choice && begun.ok() && !values_.dry_run)
+        begun = ask(id, is_snapshot, destination.name, false);
       if (begun.ok() && (*begun)["isMoving"].boolean_or_false()) return {};
       if (begun.ok()) {
         constexpr int64_t copies = 3;
@@ -258,6 +271,8 @@ class Drain {
         }
         say(fmt::format("{} {} to '{}'", values_.dry_run ? "would do: move" : "moving",
                         fmt::join(names, ", "), destination.name));
+        if (const std::string note = (*begun)["note"].text_or_empty(); !note.empty())
+          fmt::print(stderr, "note: {}\n", note);
         moves_.push_back({std::move(names), destination.name});
         silent_failures_ = 0;
         return {};

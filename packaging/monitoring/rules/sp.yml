@@ -537,6 +537,16 @@ groups:
           when: 'A move to another member of the system has waited or failed for five minutes. Its volumes stay in this cluster and in use.'
           fix: 'sp-volume moving'
           see: 'MOVE-STALLED'
+      - alert: SafeguardWarned
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="SAFEGUARD", severity="note"}[30s])) > 0
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a risky change was allowed, or a volume cannot follow its host'
+          when: 'In the last 24 hours, a safeguard has warned of less protection, of merged virtual machines or of the access of a former tenant, or has kept a volume in this cluster.'
+          fix: 'sp-kv list sp-safeguards'
+          see: 'SAFEGUARD'
       - alert: AuditLost
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="AUDIT-LOST", severity="warning"}[30s])) > 0

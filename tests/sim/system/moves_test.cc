@@ -398,14 +398,23 @@ TEST_CASE("a machine follows its host after ten minutes, unless somebody has sai
       attach(1, rig.create(0, "tagged", R"(,"tags":{"sp-stay":"yes"})")),
       attach(1, rig.create(0, "there", of_other)), attach(0, rig.create(0, "here", of_other)),
       attach(1, rig.create(0, "cancelled"))};
+  // Each of these two would merge with a stranger, and only the first member allows that.
+  SystemRig::ok(rig.post(0, "KV/Set/sp-settings", R"({"set":{"safeguards":"warn"}})"));
+  const std::string merging = attach(1, rig.create(0, "merging", R"(,"tags":{"cvm":"9"})"));
+  rig.create(1, "stranger", R"(,"tags":{"cvm":"9"})");
+  const std::string guarded = attach(0, rig.create(1, "guarded", R"(,"tags":{"cvm":"10"})"));
+  rig.create(0, "namesake", R"(,"tags":{"cvm":"10"})");
   SystemRig::ok(rig.move(0, staying.back(), 1));
   SystemRig::ok(rig.post(0, "SpVolumeMoveCancel/cancelled"));
   rig.world().run_for(590s);
-  CHECK(rig.map(1).volumes.empty());
+  CHECK_EQ(rig.map(1).volumes.size(), 2);
   rig.until_moved(root, 1);
   CHECK((rig.row_in(1, data) != nullptr && rig.row_in(1, idle) != nullptr));
   rig.world().run_for(30s);
   for (const std::string& id : staying) CHECK(rig.row_in(0, id) != nullptr);
+  CHECK((rig.row_in(1, merging) != nullptr && rig.row_in(1, guarded) != nullptr));
+  CHECK(rig.map(0).buckets.at("sp-safeguards").pairs.begin()->first.starts_with("warned"));
+  CHECK(rig.map(1).buckets.at("sp-safeguards").pairs.begin()->first.starts_with("stayed"));
 }
 
 }  // namespace

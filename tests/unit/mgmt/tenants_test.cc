@@ -1,5 +1,6 @@
 // Quotas, and how a tenant follows its volumes.
 #include <fmt/format.h>
+#include "mgmt/requests/safeguard_log.h"
 #include "target_rules.h"
 #include "token_bench.h"
 
@@ -175,6 +176,7 @@ TEST_CASE("a former tenant's host keeps a volume or its snapshot only if that is
   bench.tenant("beta");
   bench.done(acme, "POST VolumeCreate", TokenBench::volume("a"));
   bench.done(acme, "POST VolumeSnapshot/a", "{'name':'shot'}");
+  bench.done(bench.first, "POST KV/Set/sp-settings", "{'set':{'safeguards':'refuse'}}");
   const char* use = "[{'volume':'a','rw':[2]}]";
   SUBCASE("the volume") {}
   SUBCASE("its snapshot") { use = "[{'snapshot':'shot','ro':[2]}]"; }
@@ -187,6 +189,35 @@ TEST_CASE("a former tenant's host keeps a volume or its snapshot only if that is
   CHECK(give("{'tenant':'','keepAccess':true}") == "ok");
   CHECK(give("{'tenant':'beta'}") == "operationRefused");
   CHECK(give("{'tenant':'acme'}") == "ok");
+}
+
+TEST_CASE("a safeguard warns below level 10 or by the setting, and the status shows it for a day") {
+  TokenBench bench;
+  const std::string acme = bench.tenant("acme", ",'nodes':[2]");
+  bench.tenant("beta");
+  bench.done(acme, "POST VolumeCreate", TokenBench::volume("a"));
+  bench.done(acme, "POST VolumesReassign", "[{'volume':'a','rw':[2]}]");
+  const std::string give = "POST SpVolumeSetTenant/a";
+  SUBCASE("by the level") { REQUIRE(bench.member.row.cluster.feature_level == 9); }
+  SUBCASE("by the setting") {
+    bench.agree(map::RaiseFeatureLevel{10});
+    CHECK(bench.outcome(bench.first, give, "{'tenant':''}") == "operationRefused");
+    CHECK(bench.said.find("'sp-kv set sp-settings safeguards warn'") != std::string::npos);
+    bench.done(bench.first, "POST KV/Set/sp-settings", "{'set':{'safeguards':'warn'}}");
+  }
+  const auto findings_after = [&](int64_t hours) {
+    Findings findings;
+    find_safeguard_events(bench.member.row, bench.api->core().time_ms() + hours * 3'600'000,
+                          findings);
+    return findings.all();
+  };
+  CHECK(bench.outcome(bench.first, give, "{'tenant':'beta'}") == "operationRefused");
+  CHECK(findings_after(0).empty());
+  const std::string note = bench.done(bench.first, give, "{'tenant':''}")["note"].text_or_empty();
+  CHECK(note.ends_with("tenant 'acme' could still use it"));
+  REQUIRE(findings_after(23).size() == 1);
+  CHECK(findings_after(23)[0].text == note);
+  CHECK(findings_after(25).empty());
 }
 
 TEST_CASE("one tenant cannot take all places for requests that wait") {
