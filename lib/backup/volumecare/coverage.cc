@@ -35,6 +35,11 @@ bool sends_to(const Policy* policy, const std::string& site) {
   return policy != nullptr && std::ranges::count(policy->remotes, site) != 0;
 }
 
+bool is_apart_on_purpose(const Entity& entity) {
+  return std::ranges::any_of(entity.volumes,
+                             [](const Row& volume) { return volume.tags.contains(tag::apart); });
+}
+
 }  // namespace
 
 std::vector<Problem> lapses_of(const Estate& estate) {
@@ -56,6 +61,46 @@ std::vector<Problem> lapses_of(const Estate& estate) {
     }
   }
   return lapses;
+}
+
+std::vector<const Entity*> other_parts_of(const Estate& estate, const Identity& identity) {
+  std::vector<const Entity*> parts;
+  for (const Entity* const other : estate.entities_labelled(identity.label)) {
+    const Identity& its = other->identity;
+    if (!is_same({its.label, identity.owner, its.cloud}, identity)) continue;
+    if (its.owner == identity.owner && is_apart_on_purpose(*other)) return {};
+    // Two tenants number their machines independently, unless one cloud does that for both.
+    const bool may_be_one = its.owner.is_none() || identity.owner.is_none() ||
+                            (is_given_once(its) && is_given_once(identity));
+    if (its.owner != identity.owner && may_be_one && !is_apart_on_purpose(*other))
+      parts.push_back(other);
+  }
+  return parts;
+}
+
+std::vector<Problem> splits_of(const Estate& estate) {
+  std::vector<Problem> splits;
+  for (const auto& [name, entity] : estate.entities) {
+    if (name == entity.identity.label) continue;
+    for (const Entity* const other : other_parts_of(estate, entity.identity)) {
+      // Each pair once, and at the part without a tenant.
+      if (other->identity.owner < entity.identity.owner ||
+          (entity.policy == no_policy && other->policy == no_policy))
+        continue;
+      std::vector<std::string> volumes;
+      volumes.reserve(entity.volumes.size());
+      for (const Row& volume : entity.volumes) volumes.push_back(shown_volume(volume));
+      splits.push_back(
+          {name, fmt::format("it differs from {} only in its tenant, and shares no new "
+                             "recovery points with it: if they are one virtual machine, run "
+                             "'sp-tenant assign {} {} "
+                             "--merge', and otherwise 'sp-volume update {} --tag {}=yes'",
+                             other->name, other->identity.owner.name, fmt::join(volumes, " "),
+                             volumes[0], tag::apart)});
+      break;
+    }
+  }
+  return splits;
 }
 
 std::set<std::string> wanted_sites(const Estate& estate) {

@@ -14,6 +14,11 @@ constexpr int64_t backup_late_after_s = int64_t{6} * 3600;
 // Entities that had points by a policy and have no policy today, though nobody has said so.
 std::vector<Problem> lapses_of(const Estate& estate);
 
+// The entities that differ from this machine only in their owner, and may be parts of it.
+std::vector<const Entity*> other_parts_of(const Estate& estate, const Identity& identity);
+// Machines with a policy that seem to have fallen apart in this way. Each part gets its own points.
+std::vector<Problem> splits_of(const Estate& estate);
+
 // The sites that a policy in use or a waiting backup names.
 std::set<std::string> wanted_sites(const Estate& estate);
 

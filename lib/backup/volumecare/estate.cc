@@ -54,9 +54,12 @@ std::string problem_of(const Config& config, const Entity& entity) {
 
 std::string half_way(const Entity& entity) {
   for (const Row& volume : entity.volumes) {
-    if (const std::string_view slot = volume.tag(tag::reverting); !slot.empty())
-      return fmt::format("a revert is not finished: sp-vcctl revert {} {} --yes", entity.name,
-                         slot);
+    if (std::string_view slot = volume.tag(tag::reverting); !slot.empty()) {
+      const bool is_alone = slot.ends_with(reverts_alone);
+      if (is_alone) slot.remove_suffix(reverts_alone.size());
+      return fmt::format("a revert is not finished: sp-vcctl revert {} {} --yes",
+                         is_alone ? shown_volume(volume) : entity.name, slot);
+    }
     if (const std::string_view plan = volume.tag(tag::moving); !plan.empty())
       return fmt::format("sp-dr has not finished with it: see 'sp-dr show {}'", plan);
   }
@@ -131,9 +134,8 @@ bool lives_at_other_site(const Estate& estate, const Point& last) {
 // OpenStack's users mix volume types in one instance, and these can have different policies. Points
 // of each volume are better than none.
 void split_mixed_instances(Estate& estate) {
-  if (estate.config.groups != Config().groups) return;
   for (auto at = estate.entities.lower_bound("osvm=");
-       at != estate.entities.end() && at->first.starts_with("osvm=");) {
+       at != estate.entities.end() && is_instance(estate, at->first);) {
     std::set<std::string_view> policies;
     for (const Row& volume : at->second.volumes)
       policies.insert(policy_name_of(estate.config, volume));
@@ -229,6 +231,10 @@ Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snaps
   estate.points = points_of(std::move(snapshots), today);
   index_points(estate);
   return estate;
+}
+
+bool is_instance(const Estate& estate, std::string_view entity) {
+  return entity.starts_with("osvm=") && estate.config.groups == Config().groups;
 }
 
 std::string shown_volume(const Row& volume) {

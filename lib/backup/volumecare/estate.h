@@ -19,6 +19,8 @@ namespace tag {
 constexpr char reverting[] = "sp-revert";  // the slot of the point that they go back to
 constexpr char moving[] = "sp-dr";         // the plan by which they come or go
 }  // namespace tag
+// Follows the slot in tag::reverting if the volume goes back without the rest of its machine.
+constexpr std::string_view reverts_alone = ":alone";
 namespace tag {
 constexpr char by_tag[] = "sp-by-tag";  // of a snapshot: its policy came from a tag of its volume
 }  // namespace tag
@@ -60,6 +62,10 @@ struct Estate {
 
 // Volumes in which something is being received, imported or moved belong to no entity.
 Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snapshots);
+
+// An OpenStack instance, unless the policies name the groups. Its volumes come and go with their
+// attachments, so the name of one does not stand for the others.
+bool is_instance(const Estate& estate, std::string_view entity);
 
 // For people: a machine by its tags, a volume of its own by its name.
 std::string shown_entity(const Estate& estate, const std::string& entity);

@@ -105,6 +105,10 @@ bool names_its_cloud(const Identity& identity) {
   return !identity.cloud.empty() || identity.label.find('+') != std::string::npos;
 }
 
+bool is_given_once(const Identity& identity) {
+  return names_its_cloud(identity) || is_unique_label(identity.label);
+}
+
 std::vector<Membership> memberships_of(std::span<const Row> volumes,
                                        const std::vector<std::string>& groups) {
   std::vector<Membership> all(volumes.size());

@@ -16,6 +16,7 @@ namespace sp::care {
 namespace tag {
 constexpr char cloud[] = "pve-loc";
 constexpr char home_cloud[] = "vc-cloud";  // `cloud` before a plan first moved the volume
+constexpr char apart[] = "vc-apart";       // its machine is rightly not that of another owner
 }  // namespace tag
 
 struct Identity {
@@ -37,6 +38,8 @@ bool is_same(const Identity& a, const Identity& b);
 bool is_unique_label(std::string_view label);
 // It says which cloud has numbered the machine.
 bool names_its_cloud(const Identity& identity);
+// One of these two holds, so the label and the cloud should mean one machine.
+bool is_given_once(const Identity& identity);
 
 struct Membership {
   std::string entity;

@@ -53,6 +53,43 @@ std::vector<std::pair<const Point*, const Row*>> former_volumes(const Estate& es
   return found;
 }
 
+// The volume of the entity that `called` names, here or in its newest point with one of that name.
+std::optional<VolumeMark> volume_called(const Estate& estate, const std::string& entity,
+                                        std::string_view called) {
+  if (!names_a_volume(called)) return {};
+  if (const auto at = estate.entities.find(entity); at != estate.entities.end())
+    for (const Row& volume : at->second.volumes)
+      if (called == entity || is_volume_called(volume, called)) return mark_of_volume(volume);
+  for (const auto& [point, snapshot] : former_volumes(estate, called, SIZE_MAX))
+    if (point->entity == entity) return mark_of_snapshot(*snapshot);
+  return {};
+}
+
+// The part for the name of a volume that is in an instance, or was at that point. It has no
+// snapshots for any other name.
+Result<PointPart> part_of_instance(const Estate& estate, const std::string& entity,
+                                   const Point& point, std::string_view called) {
+  const auto mark = volume_called(estate, entity, called);
+  if (!mark) return PointPart();
+  const Row* snapshot = point.of_volume(*mark);
+  // An earlier volume may have had the name.
+  for (const Row& other : point.snapshots)
+    if (snapshot == nullptr && is_snapshot_of_called(other, called)) snapshot = &other;
+  PointPart part{.snapshots = {snapshot}, .is_one_volume = true};
+  const VolumeMark meant = snapshot == nullptr ? *mark : mark_of_snapshot(*snapshot);
+  for (const auto& [name, other] : estate.entities)
+    if (volumes_of(other).has(meant) || (part.machine == nullptr && name == point.entity))
+      part.machine = &other;
+  if (!is_instance(estate, point.entity) &&
+      (part.machine == nullptr || !is_instance(estate, part.machine->name)))
+    return PointPart();
+  if (snapshot != nullptr) return part;
+  return Error(Code::not_found,
+               fmt::format("{} is not in point {}: choose another point, or name {} for the "
+                           "volumes that it has",
+                           called, time_text(point.time_s), point.entity));
+}
+
 Error several_machines(std::string_view text, const std::set<std::string>& names) {
   return {Code::invalid, fmt::format("{} is the name of several machines: name one of {}", text,
                                      fmt::join(names, ", "))};
@@ -134,7 +171,7 @@ class PointSearch {
     if (!called.empty() && called != entity &&
         (alive_ == nullptr || !is_entity_called(*alive_, called)))
       former_ = called;
-    gather();
+    gather(called);
   }
 
   std::string_view word() const { return word_; }
@@ -165,7 +202,7 @@ class PointSearch {
     const Point* found = latest_among(points);
     // A volume that has joined from another machine does not make that one's points its own.
     std::erase_if(points, [this](const Point* point) {
-      return point->entity != entity_ &&
+      return !spans_instances_ && point->entity != entity_ &&
              (alive_ == nullptr || identity_of(*point).label != alive_->identity.label);
     });
     if (const Point* const own = latest_among(points)) found = own;
@@ -241,10 +278,35 @@ class PointSearch {
     });
   }
 
-  void gather() {
+  // A volume of OpenStack has points of its own while it is detached, and those of an instance
+  // while it is attached.
+  void gather_of_volume(const VolumeMark& volume) {
+    std::vector<const Point*> with_it;
+    spans_instances_ = is_instance(estate_, entity_);
+    for (const Series* const series : estate_.series_with(volume)) {
+      const bool is_of_instance = is_instance(estate_, series->front().entity);
+      if (!is_of_instance && is_machine(series->front().entity)) continue;
+      spans_instances_ = spans_instances_ || is_of_instance;
+      for (const Point& point : *series)
+        if (point.of_volume(volume) != nullptr) with_it.push_back(&point);
+    }
+    if (!spans_instances_) return;
+    const auto is_named = [this](const Point* point) {
+      return word_ == point->slot || word_ == time_text(point->time_s);
+    };
+    // Several deleted volumes may have had the name, and the search has to report that.
+    const bool is_ambiguous = !former_.empty() && machines_among(points_).size() > 1;
+    if (!is_ambiguous && (word_ == "latest" || std::ranges::any_of(with_it, is_named)))
+      points_ = std::move(with_it);
+  }
+
+  void gather(std::string_view called) {
     points_ = alive_ != nullptr && former_.empty() ? history_of(estate_, *alive_)
                                                    : all_points(estate_, entity_);
     if (!former_.empty()) gather_former();
+    if (!is_machine(entity_) || is_instance(estate_, entity_)) {
+      if (const auto volume = volume_called(estate_, entity_, called)) gather_of_volume(*volume);
+    }
     // A copy in an archive is meant by its time, or when nothing else is left.
     const auto is_copy = [](const Point* point) { return point->site == site_of_copies; };
     if (!site_ && (word_ == "latest" || word_ == "all") && !std::ranges::all_of(points_, is_copy))
@@ -280,6 +342,7 @@ class PointSearch {
   std::string shown_;
   const Entity* alive_ = nullptr;
   std::vector<const Point*> points_;
+  bool spans_instances_ = false;  // the volume that was named is or was in an instance
 };
 
 }  // namespace
@@ -331,9 +394,14 @@ Result<std::vector<const Point*>> find_points(const Estate& estate, const std::s
   return std::vector{point};
 }
 
+bool names_a_volume(std::string_view called) {
+  return !called.empty() && (called.find('=') == std::string_view::npos || !is_machine(called));
+}
+
 Result<PointPart> find_part(const Estate& estate, const std::string& entity, const Point& point,
                             std::string_view called) {
-  PointPart part;
+  SP_TRY(PointPart part, part_of_instance(estate, entity, point, called));
+  if (part.is_one_volume) return part;
   if (const auto at = estate.entities.find(entity);
       at != estate.entities.end() && is_entity_called(at->second, called))
     part.machine = &at->second;

@@ -23,12 +23,17 @@ Result<const Point*> find_point(const Estate& estate, const std::string& entity,
 Result<std::vector<const Point*>> find_points(const Estate& estate, const std::string& entity,
                                               std::string_view text, std::string_view called);
 
+// Whether what find_entity() was given is a volume, and not a machine.
+bool names_a_volume(std::string_view called);
+
 // What a revert to this point is about. `entity` and `called` are as for find_point().
 struct PointPart {
   const Entity* machine = nullptr;    // null: it has no volume here
   std::vector<const Row*> snapshots;  // without those of other machines with the same label
+  bool is_one_volume = false;  // of an instance (estate.h), whose other volumes are not meant
 };
 // Code::invalid if the point has several machines, and `called` means none of them alone.
+// Code::not_found if it means one volume of an instance, and the point lacks that.
 Result<PointPart> find_part(const Estate& estate, const std::string& entity, const Point& point,
                             std::string_view called);
 

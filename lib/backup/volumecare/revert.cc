@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/client.h"
+#include "backup/volumecare/coverage.h"
 #include "backup/volumecare/elsewhere.h"
 #include "backup/volumecare/lookup.h"
 #include "backup/volumecare/requests.h"
@@ -24,8 +25,13 @@ constexpr int64_t before_revert_kept_s = 7 * 86400;
 class Reverting {
  public:
   Reverting(Session& session, const Chosen& chosen, const care::PointPart& part)
-      : session_(session), chosen_(chosen) {
+      : session_(session), chosen_(chosen), is_one_volume_(part.is_one_volume) {
     if (chosen.alive != nullptr) volumes_ = chosen.alive->volumes;
+    if (is_one_volume_)
+      std::erase_if(volumes_, [&](const care::Row& volume) {
+        return !care::is_same(care::mark_of_volume(volume),
+                              care::mark_of_snapshot(*part.snapshots[0]));
+      });
     // Of a point of another entity only the volumes count that have come from there.
     const bool is_own = chosen.alive == nullptr ||
                         chosen.alive->identity.label == care::identity_of(*chosen.point).label;
@@ -49,7 +55,7 @@ class Reverting {
 
   Task<Status> check() {
     SP_CO_CHECK(check_whole(chosen_));
-    if (chosen_.alive != nullptr &&
+    if (chosen_.alive != nullptr && !is_one_volume_ &&
         !care::is_point_of(chosen_.view.estate, *chosen_.alive, *chosen_.point))
       co_return Error(Code::refused,
                       fmt::format("point {} has none of the volumes of {}, so it is of another "
@@ -66,15 +72,8 @@ class Reverting {
             fmt::format("{0} is attached: stop its machine, then 'sp-attach {0} --detach', "
                         "or 'sp-target unexport {0}' where it is exported",
                         care::shown_volume(volume)));
-      if (chosen_.point->of_volume(care::mark_of_volume(volume)) == nullptr)
-        session_.warn(care::shown_volume(volume) + " is not in that point: it stays as it is");
     }
-    for (const care::Row& snapshot : chosen_.point->snapshots)
-      if (std::ranges::count(snapshots_, &snapshot) == 0)
-        session_.warn(
-            fmt::format("snapshot {} of that point is left out, because its volume is not part of "
-                        "{}: 'sp-vcctl clone' makes a volume of it",
-                        snapshot.name, chosen_.shown));
+    name_what_stays();
     for (const care::Row* const snapshot : snapshots_) {
       if (volume_of(*snapshot) != nullptr) continue;
       // A second volume with its identity would have its recovery points taken for the first one's.
@@ -115,6 +114,28 @@ class Reverting {
   }
 
  private:
+  void name_what_stays() {
+    for (const care::Row& volume : volumes_)
+      if (chosen_.point->of_volume(care::mark_of_volume(volume)) == nullptr)
+        session_.warn(care::shown_volume(volume) + " is not in that point: it stays as it is");
+    for (const care::Row& snapshot : chosen_.point->snapshots) {
+      if (std::ranges::count(snapshots_, &snapshot) != 0) continue;
+      session_.warn(fmt::format(
+          "snapshot {} of that point is left out, because {}", snapshot.name,
+          is_one_volume_
+              ? fmt::format("one volume was named: {} names them all", chosen_.point->entity)
+              : fmt::format("its volume is not part of {}: 'sp-vcctl clone' makes a volume of it",
+                            chosen_.shown)));
+    }
+    const care::Identity identity = chosen_.alive != nullptr
+                                        ? chosen_.alive->identity
+                                        : care::identity_of(chosen_.point->entity, *snapshots_[0]);
+    for (const care::Entity* const other : care::other_parts_of(chosen_.view.estate, identity))
+      for (const care::Row& volume : other->volumes)
+        session_.warn(fmt::format("{} differs in its tenant, and belongs to {}: it stays as it is",
+                                  care::shown_volume(volume), other->name));
+  }
+
   const care::Row* volume_of(const care::Row& snapshot) const {
     const auto at = std::ranges::find_if(volumes_, [&](const care::Row& volume) {
       return care::is_same(care::mark_of_volume(volume), care::mark_of_snapshot(snapshot));
@@ -146,7 +167,9 @@ class Reverting {
   }
 
   Task<Status> forward() {
-    SP_AWAIT_CHECK(mark(chosen_.point->slot));
+    std::string goal = chosen_.point->slot;
+    if (is_one_volume_) goal += care::reverts_alone;
+    SP_AWAIT_CHECK(mark(goal));
     Restorer restorer(session_, chosen_.view.estate, Restorer::Purpose::restore);
     for (const care::Row* const one : snapshots_) {
       const care::Row& snapshot = *one;
@@ -157,9 +180,10 @@ class Reverting {
         continue;
       }
       care::Tags tags = care::volume_tags_of(snapshot);
-      tags[care::tag::reverting] = chosen_.point->slot;
+      tags[care::tag::reverting] = goal;
       // Its policy may have come from the template, and has to be that of the others.
-      if (!volumes_.empty()) tags[care::tag::policy] = volumes_[0].tag(care::tag::policy);
+      if (chosen_.alive != nullptr)
+        tags[care::tag::policy] = chosen_.alive->volumes[0].tag(care::tag::policy);
       // A plan may have moved the machine to another cloud since.
       if (chosen_.alive != nullptr && !chosen_.alive->identity.cloud.empty() &&
           tags.contains(care::tag::cloud))
@@ -187,6 +211,7 @@ class Reverting {
 
   Session& session_;
   const Chosen& chosen_;
+  const bool is_one_volume_;
   std::vector<care::Row> volumes_;
   std::vector<const care::Row*> snapshots_;
   std::vector<std::string> reverted_;  // global ids
@@ -253,6 +278,7 @@ Task<Result<Reverted>> revert(Session session, Chosen& chosen, bool is_dry_run) 
         part.machine != nullptr
             ? part.machine->name
             : care::full_name(care::identity_of(chosen.entity, *part.snapshots[0]));
+  if (part.is_one_volume && care::is_machine(chosen.entity)) chosen.shown = chosen.called;
   Reverting reverting(session, chosen, part);
   SP_AWAIT_CHECK(reverting.check());
   if (chosen.point->may_lack_data())

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "backup/volumecare/coverage.h"
 #include "backup/volumecare/requests.h"
 
 namespace sp::keeper {
@@ -52,6 +53,7 @@ Task<Status> Run::take_and_prune() {
   if (!view.configured) co_return {};
   for (care::Problem& problem : care::problems_of(view.estate))
     note(problem.entity, std::move(problem.text));
+  report.splits = care::splits_of(view.estate);
   const auto due = care::due_entities(view.estate, view.now.host_s);
   if (!due.empty()) {
     SP_AWAIT_CHECK(take_points(due));

@@ -31,6 +31,7 @@ struct Report {
   };
   std::vector<Action> taken, deleted;
   std::vector<care::Problem> problems;  // entities as they are shown
+  std::vector<care::Problem> splits;    // see coverage.h; they do not fail the run
   size_t braked = 0;                    // points that it did not delete
   size_t rows = 0;                      // volumes and snapshots of the cluster
   std::optional<Error> ended_by;        // before it was through

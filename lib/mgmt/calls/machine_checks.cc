@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "api/fields.h"
 #include "backup/sites/home.h"
@@ -11,6 +12,22 @@
 #include "mgmt/planning/machines.h"
 
 namespace sp::mgmt {
+
+namespace {
+
+bool can_choose_tags(const map::Map& map, const std::string& tenant) {
+  return std::ranges::any_of(map.tokens, [&](const auto& token) {
+    return token.second.tenant == tenant && token.second.role != "viewer";
+  });
+}
+
+care::Identity identity_by_tags(const care::Config& config, const Schema::Tags& tags) {
+  care::Row row{.tags = {tags.begin(), tags.end()}};
+  row.tags.erase(map::owner_tag);
+  return care::identity_of(care::entity_of(row, config.groups), row);
+}
+
+}  // namespace
 
 Status check_joins_no_stranger(Context& context, VolumeId volume, const std::string& tenant,
                                Safeguards& safeguards) {
@@ -47,6 +64,40 @@ Status check_joins_no_stranger(Context& context, VolumeId volume, const std::str
                              "change the tags of one", "--merge"});
   context.note(fmt::format("it is now one virtual machine {} with '{}'", label, other));
   return {};
+}
+
+std::string owner_by_machine(const map::Map& map, VolumeId volume, const Schema::Tags& tags) {
+  if (map.tenants.empty() || tags.empty() || tags.contains(care::tag::id)) return "";
+  const auto config = care_config_of(care_text_of(map));
+  if (!config.ok()) return "";
+  const care::Identity wanted = identity_by_tags(*config, tags);
+  if (!care::is_machine(wanted.label) || !care::is_given_once(wanted)) return "";
+  const std::string key = wanted.label.substr(0, wanted.label.find('='));
+  std::set<map::Owner> owners;
+  for (const auto& [id, row] : map.volumes) {
+    if (tag_of(row, key) == tags.at(key) && id != volume && !map::is_snapshot(map, id) &&
+        is_shown(map, id) && !map::is_work_volume(row) &&
+        identity_by_tags(*config, row.tags) == wanted)
+      owners.insert(care::owner_of(sites::row_of(map, row)));
+  }
+  if (owners.size() != 1 || owners.begin()->is_none()) return "";
+  // A restore gives the disk to the tenant, which must not claim the number of a future machine.
+  return can_choose_tags(map, owners.begin()->name) ? "" : map::owner_to_tag(*owners.begin());
+}
+
+void follow_owner_of_machine(const map::Map& map, map::UpdateVolume& update) {
+  const map::Volume& volume = map.volumes.at(update.volume);
+  // A restored volume has that tag for its own owner.
+  if (update.tags.empty() || !volume.tenant.empty() || volume.tags.contains(care::tag::id)) return;
+  Schema::Tags after = update.tags;
+  after.insert(volume.tags.begin(), volume.tags.end());
+  const std::string_view before = tag_of(volume, map::owner_tag);
+  const auto config = care_config_of(care_text_of(map));
+  if (after[map::owner_tag] != before || !config.ok() ||
+      identity_by_tags(*config, after) == identity_by_tags(*config, volume.tags))
+    return;
+  if (const std::string owner = owner_by_machine(map, volume.id, after); owner != before)
+    update.tags[map::owner_tag] = owner;
 }
 
 void note_missing_tenant(Context& context, const map::Volume& volume, VolumeId snapshot) {

@@ -52,6 +52,13 @@ const map::Volume* created(const map::Map& map, const Create& create) {
 template <class Create>
 Task<Result<const map::Volume*>> propose_volume(Context& context, Create create) {
   create.created_ms = context.time_ms();
+  // A clone gets the tenant of its snapshot. A request may also say that it wants no tenant.
+  const auto source = context.map().volumes.find(source_of(create));
+  if (create.tenant.empty() && context.json()["tenant"].is_null() &&
+      (source == context.map().volumes.end() || source->second.tenant.empty())) {
+    if (const std::string owner = owner_by_machine(context.map(), 0, create.tags); !owner.empty())
+      create.tags.try_emplace(map::owner_tag, owner);
+  }
   SP_AWAIT_CHECK(context.propose(create));
   const map::Volume* const volume = created(context.map(), create);
   if (volume == nullptr)
@@ -119,6 +126,11 @@ Reply create_empty(Context& context, VolumeCreate request, Fields& faults) {
 // them say which volume it replaces and which plan has brought it. The clone is another volume.
 Schema::Tags tags_of_clone(Schema::Tags tags, const map::Volume& source) {
   const auto wanted = tags.find(care::tag::id);
+  // The clone may be of another virtual machine, and so of another owner. A restore means the tag.
+  if (const auto owner = tags.find(map::owner_tag); wanted == tags.end() && owner != tags.end() &&
+                                                    !source.tags.contains(care::tag::slot) &&
+                                                    owner->second == tag_of(source, map::owner_tag))
+    tags.erase(owner);
   const auto inherited = source.tags.find(care::tag::id);
   if (wanted == tags.end() || inherited == source.tags.end() || *wanted != *inherited) return tags;
   for (const char* key :
@@ -258,6 +270,7 @@ Reply volume_update(Context& context, VolumeUpdate request, Fields& faults) {
   }
   if (!request.limits.empty()) update.limits = request.limits.on(volume->limits);
   SP_CO_CHECK(faults.finish());
+  follow_owner_of_machine(map, update);
   if (update.size_bytes.value_or(UINT64_MAX) < volume->size_bytes)
     SP_CO_CHECK(check_may_shrink(map, volume->id));
   if (target != bound_for) {

@@ -37,6 +37,8 @@ void add_entities(const care::Estate& estate, CareFacts& facts) {
   }
   for (care::Problem& problem : care::problems_of(estate))
     facts.problems.push_back({care::shown_entity(estate, problem.entity), std::move(problem.text)});
+  for (care::Problem& split : care::splits_of(estate))
+    facts.problems.push_back({std::move(split.entity), std::move(split.text)});
   for (care::Problem& lapse : care::lapses_of(estate))
     facts.lapses.push_back({care::shown_entity(estate, lapse.entity), std::move(lapse.text)});
 }

@@ -100,6 +100,9 @@ Status check_forgettable(const Chosen& chosen, const care::Point& point) {
                                             care::time_text(point.time_s), why));
   };
   const care::Estate& estate = chosen.view.estate;
+  if (care::names_a_volume(chosen.called) && care::is_instance(estate, point.entity) &&
+      point.snapshots.size() > 1)
+    return refuse(fmt::format("has other volumes too: name {} to delete all of it", point.entity));
   if (point.has_tag(care::tag::hold)) return refuse("is held: 'sp-vcctl release' ends that");
   for (const care::Row& snapshot : point.snapshots)
     if (estate.attached.contains(snapshot.global_id))
@@ -188,8 +191,10 @@ Status revert(Cluster& cluster, const Values& v) {
     keeper::Session session = cluster.session();
     session.warn = warn;
     SP_TRY(const keeper::Reverted done, keeper::revert(session, chosen, v.dry_run).take());
+    std::vector<std::string> names = done.volumes;
+    names.insert(names.end(), done.missing.begin(), done.missing.end());
     tell(cluster, v, chosen,
-         {"is back", chosen.point->time_s, chosen.point->slot, {}, done.before, done.created});
+         {"is back", chosen.point->time_s, chosen.point->slot, names, done.before, done.created});
     return {};
   };
   return v.dry_run ? work() : cluster.locked(work);

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "backup/volumecare/coverage.h"
 #include "backup/volumecare/forecast.h"
 #include "backup/volumecare/lookup.h"
 #include "backup/volumecare/times.h"
@@ -38,6 +39,7 @@ Result<keeper::Report> foreseen(Cluster& cluster, const Values& v) {
       report.deleted.push_back(action(*deletion.point));
   for (const care::Problem& problem : care::problems_of(estate))
     report.problems.push_back({care::shown_entity(estate, problem.entity), problem.text});
+  report.splits = care::splits_of(estate);
   return report;
 }
 
@@ -78,6 +80,7 @@ void print_report(Cluster& cluster, const keeper::Report& report, bool dry_run) 
 }
 
 Status outcome_of(const keeper::Report& report) {
+  for (const care::Problem& split : report.splits) warn(split.entity + ": " + split.text);
   for (const care::Problem& problem : report.problems) warn(problem.entity + ": " + problem.text);
   if (care::Demand{.needed = report.rows, .limit = limits::layers_max}.near())
     warn(fmt::format("there are {} volumes and snapshots, near the limit of {}", report.rows,

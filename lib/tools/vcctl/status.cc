@@ -161,6 +161,8 @@ Status status(Cluster& cluster, const Values& v) {
   for (const care::Problem& lapse : care::lapses_of(view.estate))
     if (all.contains(lapse.entity))
       warn(care::shown_entity(view.estate, lapse.entity) + ": " + lapse.text);
+  for (const care::Problem& split : care::splits_of(view.estate))
+    if (all.contains(split.entity)) warn(split.entity + ": " + split.text);
   return tell_last_run(cluster, view);
 }
 

@@ -1170,7 +1170,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'machines or volumes get no recovery points by mistake'
-          when: 'The volumes of one virtual machine have different policies, a volume names an unknown policy, or the stored policies contain errors.'
+          when: 'The volumes of one virtual machine have different policies or tenants, a volume names an unknown policy, or the stored policies contain errors.'
           fix: 'sp-check care'
       - alert: CareEnded
         expr: |

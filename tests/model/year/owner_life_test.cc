@@ -2,10 +2,12 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
+#include "backup/volumecare/coverage.h"
 #include "mgmt/system/departing.h"
 #include "mgmt/system/peers.h"
 #include "model/year/model_mover.h"
 #include "model/year/two_sites.h"
+#include "tools/vcctl/verbs.h"
 
 namespace sp::year {
 namespace {
@@ -194,6 +196,75 @@ TEST_CASE(
   CHECK(sites.read(sites.berlin, "root") == 2);
   sites.post(sites.berlin, "VolumeUpdate/root", R"({"tags":{"vc-policy":"no"}})");
   CHECK(sites.berlin.look()->estate.entities.at(entity).policy == "gold");
+}
+
+TEST_CASE("the name of an OpenStack volume restores its newest content, and no other volume") {
+  TwoSites sites("tag:app=shop");
+  ModelSite& site = sites.berlin;
+  sites.create(site, "root", R"("osvm":"1")");
+  sites.create(site, "data");
+  sites.send_points(site);
+  sites.post(site, "VolumeUpdate/data", R"({"tags":{"osvm":"1"}})");
+  sites.write(site, "data", 2);
+  const std::string slot = sites.send_points(site);
+  for (const char* const volume : {"root", "data"}) sites.write(site, volume, 3);
+  CHECK(fails_with(vcctl::forget(site, {.entity = "data", .point = slot, .yes = true}), "osvm=1"));
+  SUBCASE("it is in the instance") {}
+  SUBCASE("it has left") { sites.post(site, "VolumeUpdate/data", R"({"tags":{"osvm":""}})"); }
+  SUBCASE("it is deleted") { sites.post(site, "VolumeDelete/data"); }
+  SUBCASE("the instance has a point without it") {
+    sites.post(site, "VolumeDelete/data");
+    sites.send_points(site);
+  }
+  REQUIRE_EQ(trouble(sites.revert(site, "data", "latest")), "");
+  CHECK(sites.read(site, "data") == 2);
+  CHECK(sites.read(site, "root") == 3);
+  sites.post(site, "VolumeUpdate/data", R"({"tags":{"osvm":"1"}})");
+  sites.create(site, "new", R"("osvm":"1")");
+  CHECK(fails_with(sites.revert(site, "new", slot), "new is not in point"));
+  REQUIRE_EQ(trouble(sites.revert(site, "osvm=1", slot)), "");
+  CHECK(sites.read(site, "root") == 1);
+}
+
+TEST_CASE(
+    "a disk that a cloud adds to the machine of a tenant is reverted and fails over with it") {
+  TwoSites sites("pve-vm=100");
+  create_for(sites, sites.berlin, "acme", "system", in_office);
+  sites.post(sites.rome, "SpTenantCreate", R"({"name":"acme"})");
+  SUBCASE("with its tags") { sites.create(sites.berlin, "extra", in_office); }
+  SUBCASE("from the machine of another tenant") {
+    const std::string other = R"("pve-vm":"101","pve-loc":"office")";
+    create_for(sites, sites.berlin, "beta", "mail", other);
+    sites.create(sites.berlin, "extra", other);
+    sites.post(sites.berlin, "VolumeUpdate/extra", R"({"tags":{"pve-vm":"100"}})");
+  }
+  CHECK(tenant_at(sites.berlin, "extra").empty());
+  sites.send_points(sites.berlin);
+  sites.write(sites.berlin, "extra", 2);
+  REQUIRE_EQ(trouble(sites.revert(sites.berlin, "system", "latest")), "");
+  CHECK(sites.read(sites.berlin, "extra") == 1);
+  REQUIRE_EQ(trouble(sites.fail_over(sites.rome)), "");
+  CHECK(tenant_at(sites.rome, "extra") == "acme");
+}
+
+TEST_CASE("a disk that may be of another machine stays apart, and that is reported") {
+  TwoSites sites("tag:app=shop");
+  create_for(sites, sites.berlin, "acme", "shop");
+  create_for(sites, sites.berlin, "beta", "mail");
+  create_for(sites, sites.berlin, "acme", "system", in_office);
+  sites.create(sites.berlin, "lab", in_lab);
+  const auto splits = [&] { return care::splits_of(sites.berlin.look()->estate); };
+  CHECK(splits().empty());
+  sites.create(sites.berlin, "extra", number_17);
+  REQUIRE(splits().size() == 1);
+  CHECK(splits()[0].entity == "vmid=17+tenant=-");
+  SUBCASE("one machine") {
+    sites.post(sites.berlin, "SpVolumeSetTenant/extra", R"({"tenant":"acme"})");
+  }
+  SUBCASE("two") {
+    sites.post(sites.berlin, "VolumeUpdate/extra", R"({"tags":{"vc-apart":"yes"}})");
+  }
+  CHECK(splits().empty());
 }
 
 TEST_CASE("moves from two members that each fit into a third are not both accepted") {

@@ -220,6 +220,28 @@ TEST_CASE("a safeguard warns below level 10 or by the setting, and the status sh
   CHECK(findings_after(25).empty());
 }
 
+TEST_CASE("a tenant does not become the owner of a disk by its tags, or by those of a clone") {
+  TokenBench bench;
+  const auto create = [&](const std::string& token, const std::string& name, const char* number) {
+    bench.done(
+        token, "POST VolumeCreate",
+        TokenBench::volume(name, fmt::format(",'tags':{{'pve-loc':'a','pve-vm':'{}'}}", number)));
+    return bench.row(name).tags.contains("vc-owner");
+  };
+  create(bench.tenant("acme"), "bait", "100");
+  CHECK(!create(bench.first, "disk", "100"));
+
+  create(bench.first, "system", "101");
+  bench.done(bench.first, "POST SpTenantCreate", "{'name':'beta'}");
+  bench.done(bench.first, "POST SpVolumeSetTenant/system", "{'tenant':'beta'}");
+  REQUIRE(create(bench.first, "extra", "101"));
+  bench.done(
+      bench.first, "POST VolumeCreate",
+      fmt::format("{{'name':'copy','baseOn':'extra','tags':{{'pve-vm':'102','vc-owner':'{}'}}}}",
+                  bench.row("extra").tags.at("vc-owner")));
+  CHECK(!bench.row("copy").tags.contains("vc-owner"));
+}
+
 TEST_CASE("one tenant cannot take all places for requests that wait") {
   TokenBench bench;
   const std::string acme = bench.tenant("acme", ",'nodes':'all'");
