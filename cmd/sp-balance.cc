@@ -58,7 +58,7 @@ int told(cli::Remote& remote, const Result<api::Value>& data, const char* text) 
 }
 
 // Without a file: what a plan of now says.
-int apply_plan(cli::Remote& remote, const std::string& file) {
+int apply_plan(cli::Remote& remote, const std::string& file, bool wait) {
   api::SpBalanceApply request;
   if (!file.empty()) {
     const auto text = cli::read_text(file, cli::Secrecy::open);
@@ -71,7 +71,9 @@ int apply_plan(cli::Remote& remote, const std::string& file) {
     if (!sets.ok()) return remote.failed(Error(sets.error()).with(file));
     request.sets = *sets;
   }
-  return told(remote, remote.send(request), "{} copies move; see sp-balance status\n");
+  const auto applied = remote.send(request);
+  const int code = told(remote, applied, "{} copies move; see sp-balance status\n");
+  return wait && applied.ok() ? cli::await_balance(remote, (*applied)["plan"]) : code;
 }
 
 int cancel_moves(cli::Remote& remote, const std::string& name) {
@@ -110,8 +112,7 @@ int main(int argc, char** argv) {
       .optional_argument("PLAN", file,
                          "File with the output of 'plan --json' (default: compute a new plan).")
       .run([&, wait = cli::add_wait_flag(applying, "no data moves")] {
-        const int code = apply_plan(remote, file);
-        return *wait && code == cli::exit_done ? cli::await_balance(remote) : code;
+        return apply_plan(remote, file, *wait);
       });
   options.verb("cancel", "Cancel the moves that have not finished.")
       .optional_argument("TEMPLATE", name, "Consider only the volumes of this template.")

@@ -74,12 +74,38 @@ silent "sp-volume move moved --template flash --wait"
 sp-volume create clone --snapshot db@a >/dev/null
 silent "sp-volume rebase clone --wait"
 [ "$(sp-volume show clone --json | jq -r '.[0].parentName')" = "" ] || fail "--wait returned before the rebase was complete"
+# It has no parent any more, so a rebase changes nothing that 'sp-volume show' prints.
+begin_waiting "copying: $bytes" "sp-volume rebase clone --iops 1 --bandwidth 4k --wait"
+sp-volume move clone --cancel >/dev/null
+ends_with 1 "sp-volume: the move of volume clone was cancelled"
+silent "sp-volume rebase db --snapshot db@a --wait"
 
 silent "sp-disk drain ${disks[0]} --wait"
 [ "$(sp-disk drain --json | jq '.[0].empty')" = true ] || fail "--wait returned before the disk was empty"
 sp-disk drain "${disks[0]}" --cancel >/dev/null
 silent "sp-balance apply --wait"
 [ "$(tail -n 1 out.log)" = "nothing moves" ] || fail "sp-balance apply --wait: $(<out.log)"
+
+# A full pipe holds the command between its request and its first look, while its move is taken back.
+group=$(sp-volume show db --json | jq '.[0].vagId')
+first_set() {
+  curl -fsS --noproxy '*' -H "Authorization: Storpool v1:$(<cluster/token)" \
+    "http://127.0.0.$(sp-status --json | jq .cluster.activeMgmt):$((port + 1))/ctrl/1.0/VagList/$group" | jq -c '.data.targetDiskSets[0]'
+}
+plan() { echo "{\"sets\":[{\"group\":$group,\"set\":0,\"before\":$1,\"after\":$2}]}"; }
+from=$(first_set)
+to=$(jq -c --argjson a "${disks[4]}" --argjson b "${disks[5]}" 'map(if . == $a then $b elif . == $b then $a else . end)' <<<"$from")
+plan "$from" "$to" >there.json
+plan "$to" "$from" >back.json
+{
+  dd if=/dev/zero of=/dev/stdout bs=4k oflag=nonblock 2>/dev/null || true
+  ! sp-balance apply there.json --wait 2>balance.log
+} | {
+  wait_for "first_set | grep -qF '$to'"
+  silent "sp-balance apply back.json --wait"
+  cat >/dev/null
+}
+grep -q 'were cancelled' balance.log || fail "a move that was taken back: $(<balance.log)"
 
 scrubbed() { sp-scrub status --json | jq ".[] | select(.id == ${disks[2]}) | .lastScrubCompleted"; }
 before=$(scrubbed)

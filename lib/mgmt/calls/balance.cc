@@ -54,11 +54,22 @@ map::BalancePlan new_balance_plan(const map::Map& map, const BalanceInput& input
 }
 
 // Piece by piece: a set that has changed since ends it, and the answer says so.
-Reply retarget(Context& context, Sets sets) {
+// With the plan, the caller can tell later whether the moves were completed or cancelled.
+std::string applied_json(const map::Map& map, const Sets& sets) {
+  Json json;
+  json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
+  json.put_number("sets", sets.size()).key("plan").begin_array();
+  for (const map::SetTarget& one : sets)
+    json.raw(encode(PlannedSet{one.set.group, one.set.index, one.before, one.after}));
+  return json.end_array().end_object().take();
+}
+
+Reply retarget(Context& context, Sets sets, bool with_plan = false) {
   for (size_t from = 0; from < sets.size(); from += sets_a_command) {
     const auto piece = std::span(sets).subspan(from, std::min(sets_a_command, sets.size() - from));
     SP_AWAIT_CHECK(context.propose(map::RetargetSets{Sets(piece.begin(), piece.end())}));
   }
+  if (with_plan) co_return applied_json(context.map(), sets);
   co_return encode(SetsRetargeted{{context.map().index}, sets.size()});
 }
 
@@ -101,14 +112,15 @@ Reply apply_sets(Context& context, Sets sets) {
   };
   check.may_be_forced = false;
   SP_AWAIT_CHECK(check_space(context, check));
-  SP_AWAIT_RETURN(retarget(context, std::move(sets)));
+  SP_AWAIT_RETURN(retarget(context, std::move(sets), true));
 }
 
 // A plan that is made here counts what is under way by itself.
-Reply apply_new_plan(Context& context, std::string template_name) {
+Reply apply_new_plan(Context& context, std::string template_name, bool with_plan) {
   SP_AWAIT(const BalanceInput input, measure(context));
   SP_AWAIT_DONE(context.take_turn());
-  SP_AWAIT_RETURN(retarget(context, new_balance_plan(context.map(), input, template_name).sets));
+  SP_AWAIT_RETURN(
+      retarget(context, new_balance_plan(context.map(), input, template_name).sets, with_plan));
 }
 
 GroupId group_of(const map::Map& map, const std::string& template_name) {
@@ -130,7 +142,7 @@ Reply balance_apply(Context& context, SpBalanceApply request, Fields& faults) {
   if (has_plan && !plan.ok())
     faults.fault("sets: each has the members group, set, before and after");
   SP_CHECK(finish_with_template(faults, context.map(), request.template_name));
-  if (!has_plan) return apply_new_plan(context, request.template_name);
+  if (!has_plan) return apply_new_plan(context, request.template_name, true);
   Sets sets;
   for (const PlannedSet& one : *plan) sets.push_back({{one.group, one.set}, one.before, one.after});
   return apply_sets(context, std::move(sets));
@@ -164,7 +176,7 @@ Reply balancer_status(Context& context) {
 
 // A plan is made whenever somebody asks, so there is nothing to start.
 Reply balancer_command(Context& context, VolumeBalancerStatus request) {
-  if (request.command == "commit") return apply_new_plan(context, "");
+  if (request.command == "commit") return apply_new_plan(context, "", false);
   if (request.command == "stop") return retarget(context, map::stop_moves(context.map(), 0));
   return context.ok();
 }

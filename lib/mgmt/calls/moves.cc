@@ -6,6 +6,7 @@
 #include "api/calls/volumes.h"
 #include "cluster/map/departure_rules.h"
 #include "mgmt/calls/arguments.h"
+#include "mgmt/calls/target_steps.h"
 #include "mgmt/planning/policy.h"
 #include "mgmt/requests/context.h"
 #include "mgmt/requests/moving.h"
@@ -98,8 +99,21 @@ Reply volume_rebase(Context& context, VolumeRebase request) {
   return begin_move(context, move, request.force);
 }
 
+Reply volume_layers(Context& context) {
+  SP_TRY(const map::Volume* const row, volume_or_snapshot(context, context.argument(0)));
+  return encode(map::chain_of(context.map(), map::layer_of(context.map(), row->id)));
+}
+
 }  // namespace
 
-CallRows move_calls() { return {volumes_moving, volume_move, volume_move_cancel, volume_rebase}; }
+CallRows move_calls() {
+  return {
+      volumes_moving,
+      volume_move,
+      volume_move_cancel,
+      volume_rebase,
+      {{"GET", "SpLayers/{name}", "List the layers of a volume or snapshot.", needs(Role::viewer)},
+       volume_layers}};
+}
 
 }  // namespace sp::mgmt

@@ -8,7 +8,9 @@
 #include <optional>
 #include <thread>
 
+#include "api/calls/disks.h"
 #include "platform/base/limits.h"
+#include "platform/base/reason.h"
 #include "platform/base/units.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/progress.h"
@@ -147,6 +149,47 @@ WorkLeft move_goes_on(const api::Value& move) {
                                   waits.empty() ? "" : ", waits for " + waits));
 }
 
+// The newest comes first. Empty: the management service is older than version 0.4.0.
+Result<std::vector<VolumeId>> layers_of(Remote& remote, const std::string& name) {
+  const auto list = remote.get("SpLayers/" + api::path_part(name));
+  if (list.ok()) return api::decode<std::vector<VolumeId>>(*list);
+  if (list.error().reason() == Reason::no_such_call) return std::vector<VolumeId>();
+  return list.error();
+}
+
+// The oldest layer that the move replaces; 0: not known. A cancelled move leaves it in place, since
+// layers are merged into older ones (cluster/map/merges.h).
+Result<VolumeId> layer_to_replace(Remote& remote, const std::string& id, const MoveGoal& goal) {
+  SP_TRY(std::vector<VolumeId> layers, layers_of(remote, "~" + id));
+  if (!goal.shared.empty()) {
+    SP_TRY(const std::vector<VolumeId> shared, layers_of(remote, goal.shared));
+    for (const VolumeId layer : shared) std::erase(layers, layer);
+  }
+  return layers.empty() ? 0 : layers.back();
+}
+
+Status check_plan_not_cancelled(Remote& remote, const api::Value& plan) {
+  std::map<GroupId, api::Value> groups;
+  size_t cancelled = 0;
+  for (const api::Value& item : plan.elements()) {
+    SP_TRY(const auto move, api::decode<api::PlannedSet>(item));
+    if (!groups.contains(move.group)) {
+      SP_TRY(groups[move.group], remote.get(fmt::format("VagList/{}", move.group)));
+    }
+    const auto& targets = groups[move.group]["targetDiskSets"].elements();
+    if (move.set >= targets.size()) continue;  // a column, whose move cannot be cancelled
+    SP_TRY(const auto disks, api::decode<std::vector<DiskId>>(targets[move.set]));
+    const auto was_to_leave = [&](DiskId disk) {
+      return std::ranges::count(move.before, disk) > std::ranges::count(move.after, disk);
+    };
+    if (std::ranges::any_of(disks, was_to_leave)) ++cancelled;
+  }
+  if (cancelled == 0) return {};
+  return Error(
+      Code::failed,
+      fmt::format("the moves of {} disk sets were cancelled: see 'sp-balance plan'", cancelled));
+}
+
 }  // namespace
 
 int await_move(Remote& remote, const std::string& volume, MoveGoal goal,
@@ -154,6 +197,10 @@ int await_move(Remote& remote, const std::string& volume, MoveGoal goal,
   const auto before = described_volume(remote, volume);
   if (!before.ok()) return remote.failed(before.error());
   const std::string id = (*before)["globalId"].text_or_empty();  // the name may change
+  const auto old_layer = layer_to_replace(remote, id, goal);
+  if (!old_layer.ok()) return remote.failed(old_layer.error());
+  if (*old_layer == 0 && (*before)[goal.member].text_or_empty() == goal.value)
+    fmt::print(stderr, "note: until sp-mgmt is upgraded, --wait cannot see a cancellation\n");
   if (const int code = start(); code != exit_done) return code;
   int looks_without_move = 0;
   return follow_work(remote, fmt::format("volume {} is copied", volume), [&]() -> WorkLeft {
@@ -163,7 +210,10 @@ int await_move(Remote& remote, const std::string& volume, MoveGoal goal,
       return move_goes_on(*move);
     }
     SP_TRY(const api::Value now, described_volume(remote, "~" + id));
-    if (now[goal.member].text_or_empty() == goal.value) return work_is_complete();
+    SP_TRY(const std::vector<VolumeId> layers, layers_of(remote, "~" + id));
+    if (now[goal.member].text_or_empty() == goal.value &&
+        std::ranges::count(layers, *old_layer) == 0)
+      return work_is_complete();
     if (++looks_without_move < looks_without_move_max) return work_goes_on("not moving");
     return Error(Code::failed,
                  fmt::format("the move of volume {0} was cancelled, or the volume was changed "
@@ -173,7 +223,7 @@ int await_move(Remote& remote, const std::string& volume, MoveGoal goal,
 }
 
 // The source is asked, so that no third member has to answer.
-int await_move_to_member(Remote& remote, const std::string& volume,
+int await_move_to_member(Remote& remote, const std::string& volume, const std::string& member,
                          const std::function<int()>& start) {
   const auto before = described_volume(remote, volume);
   if (!before.ok()) return remote.failed(before.error());
@@ -184,7 +234,9 @@ int await_move_to_member(Remote& remote, const std::string& volume,
     SP_TRY(const api::Value moves, remote.get("SpVolumesMoving"));
     if (const api::Value* const move = row_with(moves, "globalId", id)) return move_goes_on(*move);
     SP_TRY(const api::Value now, remote.get("MultiCluster/Volume/~" + id));
-    if (row_with(now, "clusterId", (*before)["clusterId"].text_or_empty()) == nullptr)
+    // After a cancellation, another move may have taken it to a third member.
+    if (row_with(now, "clusterName", member) != nullptr ||
+        row_with(now, "clusterId", member.substr(member.starts_with('~') ? 1 : 0)) != nullptr)
       return work_is_complete();
     return Error(Code::failed, fmt::format("the move of volume {} was cancelled", volume));
   });
@@ -223,11 +275,14 @@ int await_drain(Remote& remote, const std::string& disk) {
   });
 }
 
-int await_balance(Remote& remote) {
+int await_balance(Remote& remote, const api::Value& plan) {
   return follow_work(remote, "nothing moves", [&]() -> WorkLeft {
     SP_TRY(const api::Value left, remote.get("SpBalanceStatus"));
     const uint64_t sets = amount_in(left["sets"]), columns = amount_in(left["columns"]);
-    if (sets + columns == 0) return work_is_complete();
+    if (sets + columns == 0) {
+      SP_CHECK(check_plan_not_cancelled(remote, plan));
+      return work_is_complete();
+    }
     return work_goes_on(fmt::format("left: {} disk sets, {} columns, {}{}", sets, columns,
                                     format_size(amount_in(left["bytes"])),
                                     time_left_text(amount_in(left["seconds"]))));

@@ -69,6 +69,7 @@ int rebase_and_wait(Remote& remote, const PlaceValues& v) {
     if (!parent.ok()) return remote.failed(parent.error());
     for (const api::Value& row : parent->elements()) goal.value = row["name"].text_or_empty();
   }
+  goal.shared = goal.value;
   return await_move(remote, v.name, goal, [&] { return rebase(remote, v); });
 }
 
@@ -107,7 +108,7 @@ void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
     const auto start = [&] { return v.to.empty() ? move(remote, v) : move_to_member(remote, v); };
     if (!*wait) return start();
     return v.to.empty() ? await_move(remote, v.name, {"templateName", v.template_name}, start)
-                        : await_move_to_member(remote, v.name, start);
+                        : await_move_to_member(remote, v.name, v.to, start);
   });
   auto& rebasing =
       verb("rebase", "Copy the data of a volume, so that it does not depend on its snapshots.");
