@@ -62,6 +62,22 @@ for line in "sp-volume export db exported2" "sp-volume sparsify db" sp-compare; 
 at_terminal "TERM=dumb sp-volume sparsify db"
 ! drew '' || fail "a line was drawn on a terminal that cannot clear it"
 
+# A name that is in use, and in the trash too.
+for kind in "sp-volume twin --size 4M --template demo" "sp-snap db@twin"; do
+  read -r program twin options <<<"$kind"
+  create="$program create $twin $options" delete="$program delete $twin --yes"
+  answer() { script -qefc "$delete --now" /dev/null <<<"$1" >terminal.log; }
+  left() { echo "$($program list | grep -c "^$twin ") $($program deleted | grep -c "^$twin ")"; }
+  silent "$create && $delete && $create"
+  ! answer '' || fail "$delete --now succeeded without an answer"
+  [ "$(left)" = "1 1" ] || fail "$delete --now deleted without an answer"
+  answer 1
+  [ "$(left)" = "0 1" ] || fail "$delete --now did not delete the current one"
+  silent "$create && $delete --now && $create"
+  answer 2
+  [ "$(left)" = "1 0" ] || fail "$delete --now did not delete the one in the trash"
+done
+
 mapfile -t disks < <(sp-disk list --format=tsv --no-header | cut -f1)
 sp-placement add flash "${disks[1]}" "${disks[3]}" "${disks[5]}" >/dev/null
 sp-template create flash --place-all flash >/dev/null

@@ -5,6 +5,7 @@
 #include "api/calls/volumes.h"
 #include "tools/cli/member_scope.h"
 #include "tools/cli/snapshots.h"
+#include "tools/volume/namesakes.h"
 
 namespace sp::cli {
 
@@ -45,9 +46,12 @@ void add_volume_trash(Options& options, Remote& remote, TrashValues& v) {
                 "Delete permanently. This also works on an entry of the trash.");
   v.confirmation.add(deleting, v.name);
   deleting.run([&] {
-    return remote.everywhere().destroy(v.confirmation, "Volume/" + api::path_part(v.name),
-                                       api::VolumeDelete{v.name, v.confirmation.now},
-                                       fmt::format("volume {} deleted", v.name));
+    const auto meant = choose_among_namesakes(remote, v.confirmation, {v.name}, false);
+    if (!meant.ok()) return remote.failed(meant.error());
+    const std::string& name = meant->front();
+    return remote.everywhere().destroy(v.confirmation, "Volume/" + api::path_part(name),
+                                       api::VolumeDelete{name, v.confirmation.now},
+                                       fmt::format("volume {} deleted", name));
   });
   options.verb("deleted", "List the deleted volumes that can be restored.").run([&] {
     return list(remote, false);
@@ -71,7 +75,11 @@ void add_snapshot_trash(Options& options, Remote& remote, TrashValues& v) {
                  "what only a deleted snapshot holds is lost before long: give --yes, or --dry-run "
                  "to look first");
   });
-  deleting.run([&] { return delete_snapshots(remote, v.names, v.confirmation); });
+  deleting.run([&] {
+    const auto meant = choose_among_namesakes(remote, v.confirmation, v.names, true);
+    return meant.ok() ? delete_snapshots(remote, *meant, v.confirmation)
+                      : remote.failed(meant.error());
+  });
   options.verb("deleted", "List the deleted snapshots that can be restored.").run([&] {
     return list(remote, true);
   });
