@@ -6,6 +6,7 @@
 #include "cluster/map/merges.h"
 #include "cluster/map/striping.h"
 #include "consensus/state/apply.h"
+#include "platform/base/client_id.h"
 #include "sim/check/stripe_view.h"
 #include "sim/cluster/cluster.h"
 #include "storage/disk/unlock.h"
@@ -34,6 +35,17 @@ std::optional<uint64_t> device_offset_in(const std::string& text) {
   const size_t at = text.find(words);
   if (at == std::string::npos) return std::nullopt;
   return std::strtoull(text.c_str() + at + words.size(), nullptr, 10);
+}
+
+// The map decides. A process that is paused or cut off hears only later that it has lost its
+// volume.
+bool is_at_work(const map::Map& map, const Cluster::ClientProcess& process) {
+  if (!process.work || process.fenced) return false;
+  const ClientId client = client_of(process.node, process.instance);
+  const map::Attachment* const row = map.attachment(process.volume, client);
+  const auto service = map.services.find(service_of_client(client));
+  return row != nullptr && row->generation == process.attached->generation() &&
+         service != map.services.end() && service->second.up;
 }
 
 }  // namespace
@@ -180,7 +192,7 @@ std::string Cluster::unsettled() const {
   for (const VolumeId volume : volumes) {
     bool at_work = false;
     for (const auto& process : clients)
-      at_work = at_work || (process.volume == volume && process.work && !process.fenced);
+      at_work = at_work || (process.volume == volume && is_at_work(*map, process));
     if (!at_work) return "volume " + std::to_string(volume) + " is not attached";
   }
   return "";

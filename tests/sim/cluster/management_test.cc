@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "sim/fault/copies.h"
 #include "sim/workload/visitor.h"
 #include "stage.h"
 
@@ -24,6 +25,23 @@ Management::Answer call(Cluster& cluster, Management::Call call, uint32_t tries 
   cluster.management.call(std::move(call), tries, [&](const auto& given) { answer = given; });
   REQUIRE(cluster.world.run_until([&] { return answer.has_value(); }, 120s));
   return *answer;
+}
+
+TEST_CASE("a cluster has not healed while a paused client does not know that it was replaced") {
+  Cluster cluster(1, setup_of(1));
+  REQUIRE_EQ(cluster.start(), "");
+  const Cluster::ClientProcess& original = cluster.clients.front();
+  original.host->pause(4s);
+  Copies copies(cluster);
+  copies.copy_client(0, 10s);
+  cluster.world.run_for(2s);
+  copies.end();
+  cluster.world.run_for(1s);
+  REQUIRE_FALSE(original.fenced);
+  CHECK_EQ(cluster.unsettled(), "volume 1 is not attached");
+  REQUIRE(cluster.world.run_until([&] { return original.fenced; }, 10s));
+  cluster.tend();
+  CHECK(cluster.world.run_until([&] { return cluster.unsettled().empty(); }, 10s));
 }
 
 TEST_CASE("a new volume is not missing for a client whose beacon lags") {
