@@ -105,6 +105,9 @@ for node in 2 3; do cluster kill "$node" --only serve >/dev/null; done
 wait_for 'grep -q "disk sets have fewer than min_copies" <(sp-status --format=tsv)'
 if sp-snap create log@never --timeout 6s 2>/dev/null; then fail "a snapshot was taken of what cannot write"; else code=$?; fi
 [ "$code" -eq 4 ] || fail "what may be tried again has exit code $code, not 4"
+last_disk=$(grep -oP 'sp-disk allow-reads \K\d+' <(sp-status --format=tsv)) || fail "sp-status does not advise allow-reads"
+sp-disk allow-reads "$last_disk" >/dev/null
+if grep -q "allow-reads $last_disk" <(sp-status --format=tsv); then fail "sp-status advises what was done already"; fi
 for node in 2 3; do cluster start "$node" >/dev/null; done
 sp-status --wait healthy --timeout 60s >/dev/null
 wait_for 'sp-snap create log@again >/dev/null 2>&1 || sp-snap show log@again >/dev/null 2>&1'

@@ -208,6 +208,26 @@ std::string resync_text(const map::Map& map, const Reports& reports,
                      disks_text(disks), count_text(count), objects);
 }
 
+// Only a server knows whether a permission is from an earlier failure, and so has ended.
+std::string reads_advice(const map::Map& map, const std::vector<SetId>& below) {
+  std::set<DiskId> allowed, others;
+  for (const SetId id : below) {
+    const DiskId disk = map.sets.at(id).acting.front();
+    const auto care = map.disk_care.find(disk);
+    const bool is_allowed = care != map.disk_care.end() && care->second.reads_allowed_at != 0;
+    (is_allowed ? allowed : others).insert(disk);
+  }
+  if (others.empty())
+    return fmt::format("reads were allowed on {} (repeat that if copies have failed since)",
+                       disks_text(allowed));
+  std::string command = fmt::format("'sp-disk allow-reads {}'", *others.begin());
+  others.erase(others.begin());
+  if (!others.empty()) command += fmt::format(" (likewise for {})", disks_text(others));
+  if (map.cluster.feature_level < map::level_of_allowed_reads)
+    command = "'sp-template update TEMPLATE --min-copies 1'";
+  return fmt::format("reads that could be stale, unless {} accepts that risk", command);
+}
+
 }  // namespace
 
 void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
@@ -246,16 +266,13 @@ void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t n
   troubles.find(findings);
   if (!below.empty()) {
     const std::set<DiskId> missing = missing_disks(map, below);
-    const std::string command =
-        map.cluster.feature_level >= map::level_of_allowed_reads
-            ? fmt::format("'sp-disk allow-reads {}'", map.sets.at(below.front()).acting.front())
-            : "'sp-template update TEMPLATE --min-copies 1'";
     findings.critical(
         FindingCode::writes_wait,
-        fmt::format("{} disk sets have fewer than min_copies: writes wait, and reads that could be "
-                    "stale, unless {} accepts that risk; bring a copy back{}{}",
-                    below.size(), command, missing.empty() ? "" : ", of " + disks_text(missing),
-                    resync_text(map, reports, below) + volumes_of_sets(map, below)));
+        fmt::format(
+            "{} disk sets have fewer than min_copies: writes wait, and {}; bring a copy back{}{}",
+            below.size(), reads_advice(map, below),
+            missing.empty() ? "" : ", of " + disks_text(missing),
+            resync_text(map, reports, below) + volumes_of_sets(map, below)));
   }
   if (missed > 0)
     findings.warn(FindingCode::copies_missing,

@@ -137,15 +137,27 @@ Status Drill::forgetful_lone_copy() {
   const disk::Layout layout = layout_at(media, path_of(disks_[0]));
   const SavedPages earlier(media, path_of(disks_[0]), 0, layout.data_offset + layout.data_bytes);
   SP_CHECK(fill(16));
-  // Even then, a block is not read while the copy does not know the outcome of its last write.
-  const bool is_vouched_for = draws_.below(4) == 0;
-  SP_CHECK(caller_.wait(milliseconds(is_vouched_for ? 2000 : draws_.below(100))));
+  const bool is_vouched_for = draws_.below(2) == 0;
+  if (is_vouched_for) {
+    // The copy stops before it has stored that the last writes, discards and holes are decided.
+    if (draws_.below(2) == 0)
+      SP_CHECK(caller_.post("VolumeSnapshot/drill", R"({"name":"drill.old"})"));
+    SP_CHECK(change_some(1 + draws_.below(8)));
+  } else {
+    SP_CHECK(caller_.wait(milliseconds(draws_.below(100))));
+  }
   for (const DiskId disk : disks_) end_server(disk);
   if (!is_vouched_for) earlier.put_back(media);
   cluster_.start_server(node_of(disks_[0]));
   if (is_vouched_for) {
     SP_CHECK(caller_.wait(seconds(4)));
     SP_CHECK(caller_.post(fmt::format("SpDiskAllowReads/{}", disks_[0]), "{}"));
+    for (const auto& [block, stamp] : stamps_) {
+      const auto object = static_cast<uint32_t>(block / limits::blocks_per_object);
+      SP_TRY(const client::ObjectBlocks listed, writer_.look_up(object, 0));
+      if (listed.content.test(block % limits::blocks_per_object) != (stamp != 0))
+        return Error(Code::damaged, fmt::format("block {} is listed wrongly", block));
+    }
   } else {
     start_servers_after(seconds(4));
   }

@@ -7,7 +7,6 @@
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 #include "storage/serve/records.h"
-#include "storage/serve/repair.h"
 
 namespace sp::serve {
 
@@ -41,16 +40,11 @@ struct Content::CodedRead {
   ReadDone done;
 };
 
-Content::Content(Context& context, LocalDisk& disk, SetId set, Callback<void()> loaded)
-    : context_(context),
-      disk_(disk),
-      set_(set),
-      notes_(std::make_shared<Notes>(context, disk, set, std::move(loaded))) {}
+Content::Content(const BlockSource& source, Callback<void()> loaded)
+    : source_(source), notes_(std::make_shared<Notes>(source, std::move(loaded))) {}
 
 BlockSet Content::plain(ObjectId object, uint16_t first, uint16_t count) const {
-  BlockSet blocks;
-  disk_.store->add_present(object, first, count, blocks);
-  return blocks;
+  return source_.present(object, first, count);
 }
 
 BlockSet Content::present(ObjectId object, uint16_t first, uint16_t count) {
@@ -122,14 +116,14 @@ void Content::read(ObjectId object, uint16_t first, uint16_t count, MutableBytes
 
 void Content::read_plain(ObjectId object, uint16_t first, uint16_t count, MutableBytes into,
                          bool careful, bool compare, ReadDone done) {
-  if (!careful) return disk_.store->read_by_sums(object, first, count, into, std::move(done));
+  if (!careful) return source_.read(object, first, count, into, false, false, std::move(done));
   // This one reads block by block when it meets damage, and a block may be given back meanwhile.
   struct Call {
     BlockSet were_there;
     ReadDone done;
   };
   auto call = std::make_unique<Call>(Call{plain(object, first, count) >> first, std::move(done)});
-  careful_read(context_, disk_, set_, object, first, count, into, compare, nullptr,
+  source_.read(object, first, count, into, true, compare,
                [call = std::move(call)](BlocksRead read) {
                  for (size_t i = 0; read.ok() && i < read->size(); ++i)
                    if (call->were_there.test(i) && (*read)[i].version.is_zero() &&
@@ -185,7 +179,7 @@ Error Content::why_lost(const CodedRead& read, const BlockSet& lost) {
   const stripe::Part* const part = note == nullptr ? nullptr : note->part_with(block);
   const stripe::NotePlace place = notes_->place(read.object);
   if (part == nullptr || part->number != read.stripe.number || plain(read.object, block, 1).any() ||
-      disk_.store->has_undecided(place.object, place.block, 1))
+      (!source_.shows_undecided() && disk_.store->has_undecided(place.object, place.block, 1)))
     return moved();
   SP_PROBE(serve_coded_block_lost);
   ++context_.counters.blocks_lost;

@@ -38,7 +38,7 @@ BlockSet first_of(const BlockSet& blocks, size_t count_max);
 class Content : public std::enable_shared_from_this<Content> {
  public:
   // `loaded`: what ready() has found missing is there.
-  Content(Context& context, LocalDisk& disk, SetId set, Callback<void()> loaded);
+  Content(const BlockSource& source, Callback<void()> loaded);
 
   Notes& notes() { return *notes_; }
   bool ready(ObjectId object) { return notes_->ready(object); }
@@ -83,10 +83,11 @@ class Content : public std::enable_shared_from_this<Content> {
   Error why_lost(const CodedRead& read, const BlockSet& lost);
   void was_computed(ObjectId object, const BlockSet& blocks);
 
-  Context& context_;
-  LocalDisk& disk_;
+  BlockSource source_;
+  Context& context_ = source_.context();
+  LocalDisk& disk_ = source_.disk();
   std::shared_ptr<LocalDisk> keep_ = disk_.weak_from_this().lock();
-  SetId set_;
+  SetId set_ = source_.set();
   std::shared_ptr<Notes> notes_;
   std::map<ObjectId, Computed> computed_;
   std::map<ObjectId, BlockSet> wanted_plain_;

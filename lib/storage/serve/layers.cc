@@ -9,7 +9,6 @@
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 #include "storage/serve/records.h"
-#include "storage/serve/repair.h"
 
 namespace sp::serve {
 
@@ -78,13 +77,11 @@ BlockSet decode_holes(Bytes block) {
   return holes;
 }
 
-Layers::Layers(Context& context, LocalDisk& disk, SetId set, std::function<void()> loaded)
-    : context_(context),
-      disk_(disk),
-      set_(set),
+Layers::Layers(const BlockSource& source, std::function<void()> loaded)
+    : source_(source),
       loaded_(std::move(loaded)),
-      content_(std::make_shared<Content>(context, disk, set, loaded_)),
-      memory_(layer_memory_of(disk, context.tuning)) {}
+      content_(std::make_shared<Content>(source, loaded_)),
+      memory_(layer_memory_of(disk_, context_.tuning)) {}
 
 Layers::~Layers() {
   memory_->views.retire(owner_);
@@ -97,9 +94,7 @@ const BlockSet* Layers::known_holes(ObjectId holes) {
 }
 
 bool Layers::has(ObjectId object, uint16_t block) const {
-  BlockSet present;
-  disk_.store->add_present(object, block, 1, present);
-  return present.any();
+  return source_.present(object, block, 1).any();
 }
 
 bool Layers::ready(const Stand& stand, uint32_t index) {
@@ -160,7 +155,7 @@ bool Layers::load_holes(const std::vector<ObjectId>& missing) {
     const uint64_t load = ++loads_;
     Buffer data = Buffer::allocate(limits::block_bytes);
     const MutableBytes into = data.mutable_bytes();
-    careful_read(context_, disk_, set_, holes, 0, 1, into, false, nullptr,
+    source_.read(holes, 0, 1, into, true, false,
                  [weak = weak_from_this(), holes, load,
                   data = std::move(data)](Result<std::vector<store::BlockRead>> read) {
                    if (const auto self = weak.lock()) self->holes_read(holes, load, data, read);

@@ -48,7 +48,7 @@ struct LayerMemory {
 class Layers : public std::enable_shared_from_this<Layers> {
  public:
   // `loaded`: what ready() has found missing is there.
-  Layers(Context& context, LocalDisk& disk, SetId set, std::function<void()> loaded);
+  Layers(const BlockSource& source, std::function<void()> loaded);
   ~Layers();
   Layers(const Layers&) = delete;
 
@@ -116,10 +116,11 @@ class Layers : public std::enable_shared_from_this<Layers> {
                   const Result<std::vector<store::BlockRead>>& read);
   bool has(ObjectId object, uint16_t block) const;
 
-  Context& context_;
-  LocalDisk& disk_;
+  BlockSource source_;
+  Context& context_ = source_.context();
+  LocalDisk& disk_ = source_.disk();
   std::shared_ptr<LocalDisk> keep_ = disk_.weak_from_this().lock();
-  SetId set_;
+  SetId set_ = source_.set();
   std::function<void()> loaded_;
   std::shared_ptr<Content> content_;
   std::shared_ptr<LayerMemory> memory_;

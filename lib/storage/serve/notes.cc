@@ -2,7 +2,6 @@
 
 #include "cluster/map/striping.h"
 #include "platform/base/probe.h"
-#include "storage/serve/repair.h"
 
 namespace sp::serve {
 
@@ -12,9 +11,9 @@ constexpr size_t released_max = 4096;              // keepers find the others in
 const stripe::Note no_note;
 }  // namespace
 
-Notes::Notes(Context& context, LocalDisk& disk, SetId set, Callback<void()> loaded)
-    : context_(context), disk_(disk), set_(set), loaded_(std::move(loaded)) {
-  set_count_ = map::modulus_of(context.map(), set);
+Notes::Notes(const BlockSource& source, Callback<void()> loaded)
+    : source_(source), loaded_(std::move(loaded)) {
+  set_count_ = map::modulus_of(context_.map(), set_);
 }
 
 const stripe::Note* Notes::known(ObjectId object) const {
@@ -27,9 +26,7 @@ const stripe::Note* Notes::known(ObjectId object) const {
 bool Notes::is_stored(ObjectId object) const {
   if ((object.volume & map::hole_bit) != 0) return false;
   const stripe::NotePlace at = place(object);
-  store::BlockSet present;
-  disk_.store->add_present(at.object, at.block, 1, present);
-  return present.test(at.block);
+  return source_.present(at.object, at.block, 1).any();
 }
 
 const stripe::Note* Notes::shown(ObjectId object) {
@@ -57,7 +54,7 @@ bool Notes::fetch(ObjectId object, bool at_once) {
   Buffer data = Buffer::allocate(limits::block_bytes);
   const MutableBytes into = data.mutable_bytes();
   const stripe::NotePlace at = place(object);
-  careful_read(context_, disk_, set_, at.object, at.block, 1, into, false, nullptr,
+  source_.read(at.object, at.block, 1, into, true, false,
                [weak = weak_from_this(), &context = context_, round = round_, object,
                 data = std::move(data)](const BlocksRead& read) {
                  --context.notes_fetched;

@@ -13,20 +13,21 @@
 
 #include "cluster/stripe/note.h"
 #include "platform/base/flat_map.h"
-#include "storage/serve/context.h"
-#include "storage/serve/joint.h"
+#include "storage/serve/block_source.h"
 
 namespace sp::serve {
 
 class Notes : public std::enable_shared_from_this<Notes> {
  public:
   // `loaded`: what ready() has found missing is there.
-  Notes(Context& context, LocalDisk& disk, SetId set, Callback<void()> loaded);
+  Notes(const BlockSource& source, Callback<void()> loaded);
 
   uint32_t set_count() const { return set_count_; }
   stripe::NotePlace place(ObjectId object) const { return stripe::note_of(object, set_count_); }
   // False: the set has none. It goes by the store, not by the map, which may be of a rescue.
-  bool any() { return any_ ? *any_ : *(any_ = !noted({}, {}, 1).empty()); }
+  bool any() {
+    return any_ ? *any_ : *(any_ = source_.shows_undecided() || !noted({}, {}, 1).empty());
+  }
 
   // Whether the note is known, or known to be unreadable just now. If not, it is being fetched.
   bool ready(ObjectId object) { return !any() || fetch(object, true); }
@@ -60,9 +61,10 @@ class Notes : public std::enable_shared_from_this<Notes> {
   bool fetch(ObjectId object, bool at_once);
   void was_read(ObjectId object, const Buffer& data, const BlocksRead& read);
 
-  Context& context_;
-  LocalDisk& disk_;
-  SetId set_;
+  BlockSource source_;
+  Context& context_ = source_.context();
+  LocalDisk& disk_ = source_.disk();
+  SetId set_ = source_.set();
   uint32_t set_count_ = 1;
   Callback<void()> loaded_;
   std::optional<bool> any_;

@@ -18,7 +18,8 @@ Primary::Primary(Context& context, LocalDisk& disk, const map::DiskSet& row, uin
       min_copies_(min_copies),
       operations_(std::move(earlier)),
       fences_(std::move(fences)) {
-  layers_ = std::make_shared<Layers>(context_, disk_, set(), [this] { retry_parked(); });
+  layers_ =
+      std::make_shared<Layers>(BlockSource(context_, disk_, set()), [this] { retry_parked(); });
   for (const DiskId id : row_.acting) copies_.add(id, true);
 }
 
@@ -57,6 +58,7 @@ void Primary::update_row(const map::DiskSet& row, uint32_t min_copies) {
   const bool same_row = row.revision == row_.revision;
   row_ = row;
   min_copies_ = min_copies;
+  if (may_decide()) newest_layers_.reset();
   if (!same_row) upkeep_->row_revised();
   if (activated_now) become_active();
   if (phase_ != Phase::active) return;
@@ -210,6 +212,7 @@ void Primary::tick() {
   retry_evict_self();
   upkeep_->tick();
   layers_->tick();  // after those who have asked since the last tick have seen what failed
+  if (newest_layers_) newest_layers_->tick();
   retry_parked();
   expire_parked();
   pass_tombstones();

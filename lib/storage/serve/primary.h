@@ -7,7 +7,7 @@
 //  - A write is decided when durable on every counted copy: all of acting, and a joining copy from
 //  before its promotion was asked for. Decisions are in order of version.
 //  - Nothing is decided while the row forbids it (map::may_decide). Blocks with undecided records
-//  are not read then, nor with records of earlier epochs.
+//  are not read then, nor with records of earlier epochs. `sp-disk allow-reads` lifts this.
 //  - Nothing is answered to a reader unless lease and epoch were ours after the data had been read.
 //  - While a command is open that may put this disk out of acting (promotion of another, eviction
 //  of ourselves), reads are held.
@@ -171,6 +171,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   bool may_read(const wire::ReadRequest& request, const VolumeFacts& volume) const;
   bool may_read_alone(VolumeId id, const VolumeFacts& volume) const;
   bool are_stale_reads_allowed() const;
+  Layers& layers_to_read();
   bool changes_open_to(ObjectId object, uint16_t first, uint16_t count) const;
   bool writes_open_below(const Stand& stand, const wire::ReadRequest& request) const;
   void start_read(std::unique_ptr<ReadCall> call, bool compare);
@@ -227,7 +228,8 @@ class Primary : public std::enable_shared_from_this<Primary> {
   Version direct_to_, inherited_to_, ended_to_;
   uint32_t orders_untold_ = 0;  // at most so many wait for their list
   std::shared_ptr<Layers> layers_;
-  std::unique_ptr<SetUpkeep> upkeep_;  // from start() on
+  std::shared_ptr<Layers> newest_layers_;  // see layers_to_read
+  std::unique_ptr<SetUpkeep> upkeep_;      // from start() on
 };
 
 }  // namespace sp::serve

@@ -125,11 +125,11 @@ void Primary::admit_blocks(ClientRequest request) {
     wire::ReadRequest whole = request.read;
     whole.object.volume = which;
     whole.block_count = limits::blocks_per_object;
-    if (!may_read(whole, facts) || !layers_->ready(stand, index)) {
+    if (!may_read(whole, facts) || !layers_to_read().ready(stand, index)) {
       park(std::move(request));
       return std::nullopt;
     }
-    auto held = layers_->held(stand, index, highest);
+    auto held = layers_to_read().held(stand, index, highest);
     if (held.ok()) return std::move(held).value();
     if (held.error().code() == Code::damaged)
       reply(request, wire::DataStatus::damaged, held.error().message());

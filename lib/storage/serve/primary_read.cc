@@ -1,6 +1,7 @@
 // Reads: decided data only, and only while nobody else can lead.
 #include <algorithm>
 
+#include "cluster/map/departure_rules.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 #include "storage/serve/primary.h"
@@ -107,24 +108,39 @@ bool Primary::may_read_alone(VolumeId id, const VolumeFacts& volume) const {
 }
 
 bool Primary::are_stale_reads_allowed() const {
+  if (may_decide()) return false;
   const auto care = context_.map().disk_care.find(disk_.id);
   return care != context_.map().disk_care.end() && care->second.reads_allowed_at != 0 &&
          care->second.reads_allowed_at >= fences_->undecidable_since();
 }
 
+// While the set may not decide, no block gets a new record, so one list of them stays right.
+Layers& Primary::layers_to_read() {
+  if (!are_stale_reads_allowed() || SP_PLANTED_BUG(serve_allowed_read_is_old)) return *layers_;
+  if (newest_layers_) return *newest_layers_;
+  auto records = std::make_shared<BlockSource::Records>();
+  for (const Write* write : undecided_) records->push_back(write->prepare.record);
+  newest_layers_ = std::make_shared<Layers>(BlockSource(context_, disk_, set(), std::move(records)),
+                                            [this] { retry_parked(); });
+  return *newest_layers_;
+}
+
 bool Primary::may_read(const wire::ReadRequest& r, const VolumeFacts& volume) const {
-  if (volume.is_switched) return false;
+  const bool is_allowed = are_stale_reads_allowed();
+  // A move ends only when its new sets may decide. They have all content, and nobody writes.
+  if (volume.is_switched && (!is_allowed || map::is_in_doubt(context_.map(), r.object.volume)))
+    return false;
   const bool has_abandoned =
       abandoned_to_ > decided_to_ && !SP_PLANTED_BUG(serve_reads_beside_abandoned);
   const bool perhaps_decided = !may_decide() || inherits() || has_abandoned;
   const bool unsure =
       fenced_records_ || (perhaps_decided && !SP_PLANTED_BUG(serve_reads_beside_undecided));
-  if (unsure && writes_open_below(volume.stand, r)) {
+  if (unsure && (!is_allowed || SP_PLANTED_BUG(serve_allowed_read_waits)) &&
+      writes_open_below(volume.stand, r)) {
     SP_PROBE(serve_read_waits_for_decision);
     return false;
   }
-  if (!may_decide() && !are_stale_reads_allowed() && !may_read_alone(r.object.volume, volume))
-    return false;
+  if (!may_decide() && !is_allowed && !may_read_alone(r.object.volume, volume)) return false;
   // A volume that was frozen keeps its id. If a rebuilt state lacked the freeze, other content
   // could get the identity under which a copy of this one is kept elsewhere.
   if (volume.is_snapshot && disk_.keeper &&
@@ -137,7 +153,7 @@ void Primary::admit_read(ClientRequest request) {
   const wire::ReadRequest& r = request.read;
   const VolumeFacts& volume = context_.volume(r.object.volume);
   if (!leads() || holds_reads() || !may_read(r, volume) ||
-      !layers_->ready(volume.stand, r.object.index, r.first_block, r.block_count))
+      !layers_to_read().ready(volume.stand, r.object.index, r.first_block, r.block_count))
     return park(std::move(request));
   ++context_.counters.reads;
   auto call = std::make_unique<ReadCall>();
@@ -173,9 +189,9 @@ void Primary::start_read(std::unique_ptr<ReadCall> call, bool compare) {
     context.links.send(call->request.link, std::move(message));
   };
   if (!stand.below.empty())
-    return layers_->read(stand, object.index, first, count, into, careful, compare,
-                         std::move(done));
-  layers_->content().read(object, first, count, into, careful, compare, std::move(done));
+    return layers_to_read().read(stand, object.index, first, count, into, careful, compare,
+                                 std::move(done));
+  layers_to_read().content().read(object, first, count, into, careful, compare, std::move(done));
 }
 
 void Primary::read_done(ReadCall* raw, Result<std::vector<store::BlockRead>> read) {
@@ -206,7 +222,7 @@ void Primary::read_done(ReadCall* raw, Result<std::vector<store::BlockRead>> rea
     call->careful = true;
     const wire::ReadRequest& r = call->request.read;
     const Stand& stand = context_.volume(r.object.volume).stand;
-    if (!layers_->ready(stand, r.object.index, r.first_block, r.block_count))
+    if (!layers_to_read().ready(stand, r.object.index, r.first_block, r.block_count))
       return park(std::move(call->request));
     return start_read(std::move(call), false);
   }

@@ -292,7 +292,8 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
     // The set may have a newer version, so this is no loss.
     if (const map::DiskSet* row = context.row(set); row != nullptr && !is_in_row(*row, disk.id))
       return finish(Error(Code::transient, "a block of a former copy is damaged"));
-    if (changed || (unasked && (lost == nullptr || lost->wait_for_absent || leaving)))
+    if (changed || (unasked && (lost == nullptr || lost->wait_for_absent ||
+                                (leaving && lost->wait_for_leaving))))
       return finish(Error(Code::transient, place_text(context, set, object, first_block + index) +
                                                " is damaged here, and copies that may have it do "
                                                "not answer, or it keeps being written"));
