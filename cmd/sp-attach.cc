@@ -49,7 +49,7 @@ Status check(const Values& v) {
     fault = "--detach excludes --read-only, --socket, --vhost, --nvmf and --iscsi";
   if (v.shared && (v.read_only || v.detach || v.asked.force))
     fault = "--shared excludes --read-only, --detach and --force";
-  // Each would put together parts of blocks, and keep reservations, without the other.
+  // Each would compare and write, and keep reservations, without the other.
   if (v.shared && v.serving.uses_network())
     fault = "--shared excludes --nvmf and --iscsi: for several hosts see sp-target(8)";
   if (!v.serving.vhost.empty() && v.asked.names.size() > 1) fault = "--vhost serves one volume";

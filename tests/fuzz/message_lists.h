@@ -66,7 +66,8 @@
   X(ListLostReply) \
   X(InspectCopy) \
   X(InspectCopyReply) \
-  X(ConditionalWrite)
+  X(ConditionalWrite) \
+  X(PartialWrite)
 
 #define SP_STRIPE_FUZZ_BODIES(X) \
   X(AskAges) \

@@ -114,7 +114,7 @@ void VolumeImpl::write_stored(uint64_t offset, Bytes from, Done done) {
   ++counters_.writes;
   start({Kind::write_stored, offset, {}, from, std::move(done)}, from.size());
 }
-bool VolumeImpl::takes_parts() const { return false; }
+bool VolumeImpl::takes_parts() const { return true; }
 void VolumeImpl::write_parts(uint64_t offset, Bytes from, const BlockParts& parts, Done done) {
   SP_ASSERT_OP(from.size(), ==, limits::block_bytes);
   ++counters_.writes;

@@ -36,6 +36,8 @@
 
 namespace sp::serve {
 
+struct PatchBase;
+
 class Primary : public std::enable_shared_from_this<Primary> {
  public:
   // `earlier`: what the last leadership of this process has left.
@@ -142,6 +144,12 @@ class Primary : public std::enable_shared_from_this<Primary> {
   bool tell(const Copy& copy, Version tombstones_passed);
   void check_overdue();
   void pass_tombstones();
+  // primary_patches.cc
+  bool apply_patch(ClientRequest& request);
+  std::shared_ptr<PatchBase> patch_base(const RecentBlocks::Key& block);
+  void read_patch_base(ClientRequest& request);
+  void patch_base_read(PatchBase& base, const Buffer& data, const BlocksRead& read);
+  void update_patch_bases(const Write& write);
   // primary_grants.cc
   void admit_direct(ClientRequest request);
   void end_grant_of_others(const ClientRequest& request);
@@ -229,7 +237,8 @@ class Primary : public std::enable_shared_from_this<Primary> {
   uint32_t orders_untold_ = 0;  // at most so many wait for their list
   std::shared_ptr<Layers> layers_;
   std::shared_ptr<Layers> newest_layers_;  // see layers_to_read
-  std::unique_ptr<SetUpkeep> upkeep_;      // from start() on
+  std::vector<std::weak_ptr<PatchBase>> patch_bases_;
+  std::unique_ptr<SetUpkeep> upkeep_;  // from start() on
 };
 
 }  // namespace sp::serve

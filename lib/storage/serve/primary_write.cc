@@ -34,6 +34,7 @@ void Primary::admit_write(ClientRequest request) {
     write->ticket = std::move(request.ticket);
     return tell_orders();
   }
+  if (request.patch && !apply_patch(request)) return;
   if (w.discard && discards_nothing(w)) {
     // As of a read: whatever was looked at, nobody else can have ordered anything before now.
     if (!leads() || holds_reads()) return park(std::move(request));
@@ -245,6 +246,7 @@ void Primary::send_ordered(Write& write) {
   const bool is_end = ended_grant(record) != 0;
   trace(context_.host, is_end ? "grant ends" : "ordered", record);
   if (!is_end) upkeep_->ordered(record);
+  if (!patch_bases_.empty()) update_patch_bases(write);
   // Nobody waits for the order of a direct write, so it travels with those of later ones.
   const uint32_t told_later = write.has_early;
   for (Copy& copy : copies_) {

@@ -6,6 +6,7 @@
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 #include "storage/serve/copies.h"
+#include "storage/serve/patches.h"
 #include "storage/serve/repair.h"
 #include "storage/serve/splits.h"
 #include "storage/server/server_impl.h"
@@ -159,6 +160,13 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
       request.write = std::move(body->write);
       request.replaced_crc = body->replaced_crc;
       good = request.write.block_count == 1;
+    }
+  } else if (message.type == MessageType::partial_write) {
+    request.kind = ClientRequest::Kind::write;
+    if (auto body = wire::decode<wire::PartialWrite>(message.body)) {
+      request.patch = serve::make_patch(*body, message.data);
+      request.write = std::move(body->write);
+      good = request.patch != nullptr;
     }
   } else if (message.type == MessageType::direct_write) {
     request.kind = ClientRequest::Kind::write;

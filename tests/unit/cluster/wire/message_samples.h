@@ -141,6 +141,8 @@ inline void add_of_clients(std::vector<Sample>& to) {
   add(to, T::digest_part_reply, DigestPartReply{{true, 1, 2, "t"}, {3, 4}, true});
   add(to, T::conditional_write,
       ConditionalWrite{{{1, 2}, 3, {4, 5}, 6, 1, {8, 9}, 10, 11, false, 12, {13}}, 14});
+  add(to, T::partial_write,
+      PartialWrite{{{1, 2}, 3, {4, 5}, 6, 1, {8, 9}, 10, 11, false, 12, {13}}, {{{14, 15}}, true}});
 }
 
 inline void add_of_copies(std::vector<Sample>& to) {
