@@ -13,6 +13,7 @@
 #include "sim/actor/photographer.h"
 #include "sim/actor/relocator.h"
 #include "sim/actor/room_maker.h"
+#include "sim/actor/sharers.h"
 #include "sim/actor/split_admin.h"
 #include "sim/check/healing_check.h"
 #include "sim/check/liveness.h"
@@ -63,6 +64,9 @@ Actors actors_of(Cluster& cluster, const Knobs& knobs, const RunOptions& options
   for (uint32_t number = 0; number < beside(Knob::cameras); ++number)
     all.emplace_back("a photographer", make_photographer(cluster, cameras, number));
   all.emplace_back("a move", make_relocator(cluster, beside(Knob::movers), pause(Knob::mover_ms)));
+  const bool may_share = has_room(knobs) && knobs[Knob::older] == 0;
+  all.emplace_back("a shared volume",
+                   make_sharers(cluster, may_share ? knobs.number(Knob::sharers) : 0));
   all.emplace_back("a calendar",
                    make_calendar(cluster, beside(Knob::dated), beside(Knob::reprieves)));
   all.emplace_back("VolumeCare", make_unique<Caretakers>(cluster, beside(Knob::care) != 0));

@@ -30,6 +30,7 @@ std::span<const Focus> focuses() {
        "more columns are lost than the parity covers"},
       {"twins", "w_twin=30 w_copy=30 w_late=20 w_reset=20 older=0 drill=0",
        "nodes and hosts are copied while they run"},
+      {"sectors", "sharers=3 older=0 slots=0 drill=0", "hosts write sectors of the same blocks"},
       {"full", "slots=100 overfill=1 movers=4 length=16 load=0 tuning=1 drill=0",
        "volumes move between full disks"},
       {"layers", "cameras=2 camera_ms=200 album=5 tuning=1 discards_percent=30 slots=0 drill=0",
