@@ -33,10 +33,10 @@ Result<bool> is_in_other_member(Remote& remote, const std::string& name) {
 
 // Releases before 0.4.0 change a part of a block by writing the whole block back.
 bool may_undo_sectors(Remote& remote, const api::Value& services) {
-  for (const char* const kind : {"servers", "clients"}) {
+  for (const std::string_view kind : {"servers", "clients"}) {
     for (const auto& [number, service] : services[kind].members()) {
       const std::string release = service["version"].text_or_empty().substr(0, 4);
-      if (service["status"].text_or_empty() == "running" &&
+      if ((kind == "servers" || service["status"].text_or_empty() == "running") &&
           (release == "0.1." || release == "0.2." || release == "0.3."))
         return true;
     }
