@@ -79,16 +79,15 @@ void BlockSource::read_record(const wire::CopyRecord& record, uint16_t first, Mu
         [zeros, count, box = std::move(box)] { box->call_once(std::vector(count, zeros)); });
   }
   const size_t skipped = size_t{first} - record.first_block;
-  auto ended = [version = record.version, skipped, count, into, box = std::move(box)](
+  auto ended = [version = record.version, count, into, box = std::move(box)](
                    const Result<Buffer>& data, const std::vector<uint64_t>& crcs) {
     if (!data.ok()) return box->call_once(data.error());
-    std::ranges::copy(data->bytes().subspan(skipped * limits::block_bytes, into.size()),
-                      into.begin());
+    std::ranges::copy(data->bytes(), into.begin());
     std::vector<store::BlockRead> blocks(count);
-    for (size_t i = 0; i < count; ++i) blocks[i] = {version, crcs.at(skipped + i)};
+    for (size_t i = 0; i < count; ++i) blocks[i] = {version, crcs.at(i)};
     box->call_once(std::move(blocks));
   };
-  disk_.store->read_undecided(set_, record.version, std::move(ended));
+  disk_.store->read_undecided(set_, record.version, skipped, count, std::move(ended));
 }
 
 }  // namespace sp::serve

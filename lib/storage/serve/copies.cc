@@ -70,26 +70,23 @@ using FetchDone = Callback<void(wire::FetchBlockReply, Buffer, bool)>;
 
 void answer_from_record(store::Store& store, const store::WriteRecord& write,
                         const wire::FetchBlock& request, FetchDone done) {
-  store.read_undecided(write.set, write.version,
-                       [box = std::make_unique<FetchDone>(std::move(done)),
-                        is_guess = write.version != request.version,
-                        index = size_t{request.block} - write.first_block](
-                           const Result<Buffer>& data, const std::vector<uint64_t>& crcs) {
-                         wire::FetchBlockReply reply;
-                         if (!data.ok()) {
-                           reply.ok = data.error().code() != Code::damaged;
-                           reply.perhaps_later =
-                               true;  // the damage may be in another block of the write
-                           reply.text = data.error().message();
-                           return box->call_once(std::move(reply), {}, false);
-                         }
-                         reply.ok = true;
-                         reply.perhaps_later = is_guess;
-                         reply.crc = crcs.at(index);
-                         const Bytes content = data->bytes().subspan(index * limits::block_bytes,
-                                                                     limits::block_bytes);
-                         box->call_once(std::move(reply), Buffer::copy_of(content), false);
-                       });
+  auto answer = [box = std::make_unique<FetchDone>(std::move(done)),
+                 is_guess = write.version != request.version](const Result<Buffer>& data,
+                                                              const std::vector<uint64_t>& crcs) {
+    wire::FetchBlockReply reply;
+    if (!data.ok()) {
+      reply.ok = data.error().code() != Code::damaged;
+      reply.perhaps_later = true;
+      reply.text = data.error().message();
+      return box->call_once(std::move(reply), {}, false);
+    }
+    reply.ok = true;
+    reply.perhaps_later = is_guess;
+    reply.crc = crcs.at(0);
+    box->call_once(std::move(reply), *data, false);
+  };
+  store.read_undecided(write.set, write.version, size_t{request.block} - write.first_block, 1,
+                       std::move(answer));
 }
 
 }  // namespace

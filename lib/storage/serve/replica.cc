@@ -375,7 +375,7 @@ void Replica::fetch_undecided(const wire::FetchUndecided& request,
   }
   auto box = std::make_unique<Callback<void(wire::FetchUndecidedReply, Buffer)>>(std::move(done));
   store_.read_undecided(
-      set_, request.version,
+      set_, request.version, 0, SIZE_MAX,
       [box = std::move(box)](Result<Buffer> data, std::vector<uint64_t> crcs) mutable {
         wire::FetchUndecidedReply reply;
         reply.ok = data.ok();

@@ -92,7 +92,7 @@ void StoreImpl::read_blocks(ReadCall* call, uint16_t block_count, MutableBytes i
   start_read(call, into);
 }
 
-void StoreImpl::read_undecided(SetId set, Version version,
+void StoreImpl::read_undecided(SetId set, Version version, size_t skipped, size_t count_max,
                                Callback<void(Result<Buffer>, std::vector<uint64_t>)> done) {
   const Undecided* write = state_.find_undecided(set, version);
   ReadCall* call = reads_.begin(write == nullptr ? ObjectId{} : write->record.object,
@@ -105,7 +105,10 @@ void StoreImpl::read_undecided(SetId set, Version version,
   } else if (write->record.kind != WriteKind::data) {
     call->status = Error(Code::invalid, "a discard has no content");
   } else {
-    const auto slots = write->slots.view();
+    const auto all = write->slots.view();
+    SP_ASSERT_OP(skipped, <, all.size());
+    const auto slots = all.subspan(skipped, std::min(count_max, all.size() - skipped));
+    call->first_block += static_cast<uint32_t>(skipped);
     call->slots.assign(slots.begin(), slots.end());
     call->buffer = Buffer::allocate(slots.size() * page_bytes);
     call->into = call->buffer.mutable_bytes();

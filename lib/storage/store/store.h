@@ -72,8 +72,9 @@ class Store {
   virtual Version decided_to(SetId set) const = 0;  // the newest one, or zero
   // Undecided writes of the set in order of version, for the activation of a new primary.
   virtual std::vector<WriteRecord> undecided(SetId set) const = 0;
-  // Content of an undecided data write (verified).
-  virtual void read_undecided(SetId set, Version version,
+  // Content of an undecided data write (verified): at most `count_max` of its blocks, after the
+  // first `skipped`.
+  virtual void read_undecided(SetId set, Version version, size_t skipped, size_t count_max,
                               Callback<void(Result<Buffer>, std::vector<uint64_t> crcs)> done) = 0;
   // Forgets all undecided writes of the set, durably: first step of a returning copy.
   virtual void drop_undecided(SetId set, Done done) = 0;

@@ -33,7 +33,7 @@ class StoreImpl final : public Store, private ReclaimedLog {
   void decide(SetId set, Version up_to) override;
   Version decided_to(SetId set) const override;
   std::vector<WriteRecord> undecided(SetId set) const override;
-  void read_undecided(SetId set, Version version,
+  void read_undecided(SetId set, Version version, size_t skipped, size_t count_max,
                       Callback<void(Result<Buffer>, std::vector<uint64_t>)> done) override;
   void drop_undecided(SetId set, Done done) override;
   std::vector<std::pair<OperationId, Version>> operations(SetId set) const override;

@@ -90,5 +90,30 @@ TEST_CASE("after allow-reads a damaged block fails its read, and is repaired whe
   CHECK(rig.content(0) == 1);
 }
 
+TEST_CASE("after allow-reads a bad sector in the last write costs only its own block") {
+  LayerRig rig;
+  const Buffer data = Buffer::allocate(size_t{3} * limits::block_bytes);
+  const auto block = [&](size_t n) {
+    return data.mutable_bytes().subspan(n * limits::block_bytes, limits::block_bytes);
+  };
+  for (uint64_t n = 0; n < 3; ++n) encode_stamp(block(n), {rig.source, n}, 5);
+  Status status;
+  bool done = false;
+  rig.clients[0].volume->write(0, data.bytes(),
+                               [&](const Status& ended) { status = ended, done = true; });
+  REQUIRE(rig.end_of(status, done).ok());
+  const DiskId last = leave_last_copy(rig);
+  REQUIRE(has_undecided_records(rig, last));
+  const std::string& path = rig.servers[last - 1U].paths[0];
+  std::vector<std::byte> page(limits::block_bytes);
+  for (uint64_t at = 0; at < rig.options.disk_bytes; at += page.size()) {
+    rig.world.disks().peek(path, at, page);
+    if (std::ranges::equal(page, block(1))) rig.world.disks().corrupt(path, at, 512);
+  }
+  CHECK(rig.content(0) == 5);
+  CHECK_FALSE(rig.read(1).ok());
+  CHECK(rig.content(2) == 5);
+}
+
 }  // namespace
 }  // namespace sp::sim

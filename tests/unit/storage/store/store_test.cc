@@ -118,7 +118,7 @@ TEST_CASE("undecided writes can be read, dropped, and are there again after reop
     CHECK(writes[1].kind == store::WriteKind::discard);
     CHECK(rig.store->operations(set).size() == 2);
     bool read = false;
-    rig.store->read_undecided(set, Version(1, 5),
+    rig.store->read_undecided(set, Version(1, 5), 0, SIZE_MAX,
                               [&](Result<Buffer> data, std::vector<uint64_t> crcs) {
                                 REQUIRE(data.ok());
                                 CHECK(crcs == crcs_of(block_of(42, 2)));
