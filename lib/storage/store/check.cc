@@ -13,7 +13,8 @@ namespace sp::store {
 namespace {
 
 constexpr const char* advice_to_wipe =
-    "start its server, which restores lost table pages; if the disk stays down and sp-status shows "
+    "start its server, which repairs it from other copies; if the disk stays down and sp-status "
+    "shows "
     "that all data is served, wipe the disk with sp-disk-init";
 
 constexpr uint64_t chunk_bytes = 1 << 20;

@@ -5,6 +5,7 @@
 // that two copies both lack is an orphan on both, with the same content. So copies without a common
 // orphan have all blocks between them. Plain values.
 #pragma once
+#include <functional>
 #include <optional>
 #include <span>
 #include <vector>
@@ -50,5 +51,28 @@ Adoption adopt(const Damage& damage, std::span<const Descriptor> missing);
 // Writes the lost pages with these owners, durably, and voids the saved index. The store has to be
 // opened again afterwards. After a crash, each page is either restored or still lost.
 void restore_pages(Store& store, std::span<const Descriptor> owners, io::DiskDone done);
+
+// SetRecord::complete_to of an *outdated* copy. No write has these versions. Such a copy may lack
+// any block, and may have blocks that were discarded or never decided.
+constexpr Version complete_to_nothing = Version::from_packed(1);
+constexpr Version complete_until_damage = Version::from_packed(2);  // it had missed little before
+constexpr bool marks_outdated(Version complete_to) {
+  return complete_to == complete_to_nothing || complete_to == complete_until_damage;
+}
+inline bool is_outdated(const SetRecord& record) {
+  return record.recovering && marks_outdated(record.complete_to);
+}
+
+// What the caller knows better than a damaged log. The functions are used only inside the call.
+struct Rewrite {
+  std::vector<SetId> sets;                        // get a record even if nothing of them is left
+  std::function<SetId(SetId, ObjectId)> set_of;   // from any set that has had the object
+  std::function<SetRecord(SetRecord)> record_of;  // from the one found; its epoch is 0 if none was
+  std::function<bool(SetId)> decides_all;         // else undecided writes stay so
+};
+// Makes what a store shows that was opened with Tolerance::all its intact content, durably. It
+// forgets orphans, tombstones and operations. The store has to be opened again afterwards. After a
+// crash, the disk is either rewritten or has a damaged log.
+void rewrite(Store& store, const Rewrite& how, io::DiskDone done);
 
 }  // namespace sp::store

@@ -94,6 +94,7 @@ class IndexSaver final : public ChangeWatch {
 struct SavedIndexes {
   uint64_t lsn = 0;  // of the newest one, or of where one was last tried
   uint32_t home = 1;
+  IndexBody newest{};              // that the log names; lsn 0: none is known
   std::optional<IndexBody> whole;  // on the device, not in the log yet
   bool in_round = false;           // what `active` waits for is durable with the round under way
   std::vector<Callback<void(Status)>> waiting, active;  // calls of save_index

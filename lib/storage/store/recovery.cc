@@ -36,7 +36,7 @@ Recovery::Recovery(io::Host& host, std::unique_ptr<io::Disk> disk, const Options
 void Recovery::fail(Error error) {
   if (saved_) return begin_anew(error.message());
   if (store_ && !damage_ && error.code() == Code::damaged && options_.tolerates != Tolerance::none)
-    return begin_damaged(std::move(error));
+    return begin_damaged({std::move(error)});
   // The disk may be in the middle of telling us something: it goes with the next turn.
   auto self = shared_from_this();
   host_.reactor.post([self, error = std::make_unique<Error>(std::move(error))] {
@@ -290,6 +290,7 @@ void Recovery::round_is_void() {
   if (last_.lsn != torn.round_first - 1 || last_.session != torn.previous_session ||
       !round_whole(last_)) {
     last_ = torn;
+    torn_from_ = torn.round_first;
     if (passes_over_damage()) return accept_round();
     fail(damaged(place_of(torn.round_first - 1, page_offset(torn.round_first - 1)) +
                  " is not what was written"));
@@ -302,13 +303,17 @@ void Recovery::round_is_void() {
 void Recovery::accept_round() {
   tail_ = last_.lsn == 0 ? 1 : last_.tail_lsn;
   if (Status chain = check_chain(); !chain.ok() && !passes_over_damage()) {
-    fail(std::move(chain).error());
-    return;
+    if (broken_lsn_ == 0 || options_.ignore_saved_index || SP_PLANTED_BUG(store_needs_replaced_log))
+      return fail(std::move(chain).error());
+    gap_error_ = std::move(chain).error();
+    store_->note_removal();
   }
+  expects_gaps_ = is_log_doubtful();
+  if (expects_gaps_) store_->state().expect_gaps();
   survey_log();
 }
 
-Status Recovery::check_chain() const {
+Status Recovery::check_chain() {
   if (last_.lsn == 0) return {};
   PageInfo round = last_;
   if (round.round_first + round.round_pages - tail_ > pages_.size())
@@ -318,11 +323,12 @@ Status Recovery::check_chain() const {
     const uint64_t lsn = round.round_first - 1;
     const PageInfo& previous = at(lsn);
     const auto broken = [&](uint64_t bad) {
+      broken_lsn_ = bad;
       return damaged(place_of(bad, page_offset(bad)) + " is not what was written");
     };
     if (previous.lsn != lsn || previous.session != round.previous_session) return broken(lsn);
     if (previous.round_first + previous.round_pages != round.round_first) return broken(lsn);
-    for (uint64_t page = std::max(previous.round_first, tail_); page <= lsn; page++)
+    for (uint64_t page = lsn; page >= std::max(previous.round_first, tail_); page--)
       if (at(page).lsn != page || at(page).session != previous.session ||
           at(page).round_first != previous.round_first)
         return broken(page);
@@ -382,7 +388,9 @@ void Recovery::read_records_wrapped() {
 
 Result<Bytes> Recovery::payload_of(Bytes page, uint64_t lsn) const {
   const auto header = open_log_page(page, superblock_);
-  if (header.ok() && header->lsn == lsn) return log_payload(page, *header);
+  if (header.ok() && header->lsn == lsn)
+    return log_payload(page, *header)
+        .first(lsn < torn_from_ ? header->record_bytes : header->settled);
   if (is_log_doubtful()) return Bytes();
   return damaged(place_of(lsn, page_offset(lsn)) + " changed while it was read");
 }
@@ -419,8 +427,8 @@ void Recovery::survey_log() {
     }
     return {};
   };
-  read_records(tail_, last_.round_first + last_.round_pages - 1, visit,
-               &Recovery::survey_open_page);
+  read_records(has_gap() ? broken_lsn_ + 1 : tail_, last_.round_first + last_.round_pages - 1,
+               visit, &Recovery::survey_open_page);
 }
 
 void Recovery::load_tables() {
@@ -456,7 +464,7 @@ void Recovery::load_tables() {
 
 bool Recovery::is_to_be_read(uint32_t page) const {
   const HomeExpected& home = homes_[page];
-  if (home.sequence == 0) return is_log_doubtful();
+  if (home.sequence == 0) return is_log_doubtful() || has_gap();
   if (!saved_) return true;
   // Images are on the device before the tail moves, and before the next reclaim begins.
   return home.dirty_since != home_complete && home.lsn >= homes_told_ &&
@@ -482,7 +490,10 @@ void Recovery::load_table_group() {
 Status Recovery::load_page(uint32_t page, Bytes even_home, Bytes odd_home) {
   if (is_log_doubtful()) expect_newest_home(page, even_home, odd_home);
   const HomeExpected& expected = homes_[page];
-  if (expected.sequence == 0) return {};
+  if (expected.sequence == 0) {
+    if (has_gap()) take_unannounced(page, even_home, odd_home);
+    return {};
+  }
   const auto home_of = [&](uint64_t sequence) {
     return open_table_home(sequence % 2 == 0 ? even_home : odd_home, superblock_, page);
   };
@@ -550,8 +561,9 @@ Status Recovery::load_entries(uint32_t page, const TableHome& home) {
       continue;
     }
     if (is_bit_lost(static_cast<uint32_t>(slot))) {
-      damage_->orphans.push_back({.slot = static_cast<uint32_t>(slot), .entry = entry});
-      continue;
+      (is_log_doubtful() ? unvouched_ : damage_->orphans)
+          .push_back({.slot = static_cast<uint32_t>(slot), .entry = entry});
+      if (!is_log_doubtful()) continue;
     }
     state.table().load_entry(static_cast<uint32_t>(slot), entry);
     entries_.add(static_cast<uint32_t>(slot), entry);
@@ -663,6 +675,9 @@ void Recovery::replay_step() {
 }
 
 void Recovery::finish() {
+  if (!unannounced_.empty()) return verify_unannounced();
+  if (is_log_doubtful() && !expects_gaps_)
+    return begin_damaged({.error = damage_->error, .may_be_outdated = true});
   if (Status status = store_->state().finish_splits(); !status.ok() && !passes_over_damage())
     return fail(std::move(status).error());
   store_->state().table().rebuild_free();
@@ -671,6 +686,7 @@ void Recovery::finish() {
     SP_PROBE(store_opened_by_saved_index);
     saved_lsn_ = saved_->body.lsn;
     saved_home_ = saved_->body.home;
+    store_->note_saved_index(saved_->body);
     saved_.reset();
   }
   if (damage_) return read_twins();
@@ -713,10 +729,12 @@ void Recovery::start() {
     position.open_records.assign(records.begin(), records.end());
   }
   const auto started = [this](Status status) {
-    if (!status.ok())
-      fail(std::move(status).error().with("opening the disk"));
-    else
-      opened_.call_once(std::move(store_));
+    if (!status.ok()) return fail(std::move(status).error().with("opening the disk"));
+    if (has_gap() && !options_.verify_only) {
+      store_->note_damaged(place_of(broken_lsn_, page_offset(broken_lsn_)));
+      store_->renew_metadata([](const Status&) {});
+    }
+    opened_.call_once(std::move(store_));
   };
   store_->start(position, started, shared_from_this());
 }

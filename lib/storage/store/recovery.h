@@ -6,6 +6,7 @@
 //
 // Where the log names a saved index, that takes the place of the table pages, and the records are
 // replayed from there on (recovery_saved.cc). Whatever is wrong with it: the table tells all.
+// Pages of the log that the saved index has replaced may be lost (recovery_gap.cc).
 //
 // Only the last round can be torn by a crash; it is then void as a whole. A page of a later round,
 // even a broken one, proves that it was not. Anything else that is not as it was written is damage,
@@ -83,7 +84,7 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
   void verify_unreadable(Status read);
   void accept_round();
   void round_is_void();
-  Status check_chain() const;
+  Status check_chain();
   void survey_log();
   void look_for_lost_log();
   void load_tables();
@@ -107,8 +108,12 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
   void finish();
   void finish_raising();
   void start();
+  // recovery_gap.cc
+  bool has_gap() const { return gap_error_.has_value(); }
+  void take_unannounced(uint32_t page, Bytes even_home, Bytes odd_home);
+  void verify_unannounced();
   // recovery_damaged.cc
-  void begin_damaged(Error error);
+  void begin_damaged(Damage damage);
   bool passes_over_damage();  // of the log; notes it
   bool is_log_doubtful() const { return damage_ && damage_->may_be_outdated; }
   bool is_bit_lost(uint32_t slot) const;
@@ -116,6 +121,7 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
   void expect_newest_home(uint32_t page, Bytes even_home, Bytes odd_home);
   void note_twin(const EntryBatch::Item& item);
   void read_twins();
+  void read_unvouched();
   void read_orphans(size_t index);
 
   const PageInfo& at(uint64_t lsn) const { return pages_[lsn % pages_.size()]; }
@@ -130,6 +136,11 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
   Bounds bounds_;
   std::optional<Damage> damage_;  // in the second attempt
   std::set<uint32_t> lost_bit_pages_;
+  bool expects_gaps_ = false;          // the log was doubtful before any table page was read
+  uint64_t torn_from_ = UINT64_MAX;    // the lsn of a torn round that has to stand in as the last
+  uint64_t broken_lsn_ = 0;            // the newest page that is missing in the chain
+  std::optional<Error> gap_error_;     // of that, while a saved index may make up for it
+  std::vector<uint32_t> unannounced_;  // table pages that no record after the gap names
 
   std::vector<PageInfo> pages_;
   struct BrokenPage {
@@ -189,6 +200,7 @@ class Recovery : public std::enable_shared_from_this<Recovery> {
   std::vector<EntryBatch::Item> doubles_;  // those of blocks that another page has, too
   // Entries that repeat a block in the same version, each with the slot that the index has taken.
   std::vector<std::pair<EntryBatch::Item, uint32_t>> twins_;
+  std::vector<Orphan> unvouched_;  // entries that count although their bit page is lost
 
   // The part of the log that is replayed, and how far that is.
   struct Replay {

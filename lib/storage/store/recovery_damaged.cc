@@ -5,9 +5,9 @@
 
 namespace sp::store {
 
-void Recovery::begin_damaged(Error error) {
+void Recovery::begin_damaged(Damage damage) {
   replay_.pins.release();
-  damage_ = Damage{std::move(error)};
+  damage_ = std::move(damage);
   host_.reactor.post([self = shared_from_this()] {
     Options options = self->options_;
     options.verify_only = options.ignore_saved_index = true;
@@ -33,14 +33,13 @@ bool Recovery::is_bit_lost(uint32_t slot) const {
 
 void Recovery::lose_page(uint32_t page) {
   SlotTable& table = store_->state().table();
-  table.load_page_state(page, 0, tail_);
+  // A table page counts as empty from here on. A bit page is never read again.
+  table.load_page_state(page, table.is_bit_page(page) ? homes_[page].sequence : 0, tail_);
+  if (table.is_bit_page(page)) lost_bit_pages_.insert(page);
   // Without its bits, each entry counts, also that of a block that was discarded.
   if (table.is_bit_page(page) && passes_over_damage()) return;
   damage_->lost_pages.push_back({page, homes_[page].sequence});
-  if (table.is_bit_page(page)) {
-    lost_bit_pages_.insert(page);
-    return;
-  }
+  if (table.is_bit_page(page)) return;
   const uint32_t first = page * disk::slots_per_table_page;
   for (uint32_t slot = first; slot - first < disk::slots_per_table_page && slot < bounds_.slots;
        ++slot)
@@ -58,6 +57,7 @@ void Recovery::expect_newest_home(uint32_t page, Bytes even_home, Bytes odd_home
 
 // Without the owned bits, both the old and the new slot of a moved block count.
 void Recovery::note_twin(const EntryBatch::Item& item) {
+  store_->state().table().clear(item.slot, tail_);
   const Object* const object = store_->state().find(item.entry.object_id());
   if (object == nullptr || item.entry.block() >= limits::blocks_per_object) return;
   const uint32_t taken = object->slot(item.entry.block());
@@ -67,7 +67,7 @@ void Recovery::note_twin(const EntryBatch::Item& item) {
 
 // The old slot may have been discarded, so the content decides.
 void Recovery::read_twins() {
-  if (twins_.empty()) return read_orphans(0);
+  if (twins_.empty()) return read_unvouched();
   const MutableBytes into = chunk_.mutable_bytes().first(page_bytes);
   device_->read(store_->state().table().slot_offset(twins_.back().first.slot), into,
                 [self = shared_from_this(), into](const Status& status) {
@@ -75,9 +75,27 @@ void Recovery::read_twins() {
                   self->twins_.pop_back();
                   Object* const object = self->store_->state().find(twin.entry.object_id());
                   if (status.ok() && crc64(into) == twin.entry.crc && object != nullptr &&
-                      object->slot(twin.entry.block()) == taken)
+                      object->slot(twin.entry.block()) == taken) {
                     object->set_slot(twin.entry.block(), twin.slot);
+                    self->store_->state().table().load_entry(twin.slot, twin.entry);
+                    self->store_->state().table().clear(taken, self->tail_);
+                  }
                   self->read_twins();
+                });
+}
+
+// Other content shows that the slot was free.
+void Recovery::read_unvouched() {
+  if (unvouched_.empty()) return read_orphans(0);
+  const MutableBytes into = chunk_.mutable_bytes().first(page_bytes);
+  device_->read(store_->state().table().slot_offset(unvouched_.back().slot), into,
+                [self = shared_from_this(), into](const Status& status) {
+                  const Orphan one = self->unvouched_.back();
+                  self->unvouched_.pop_back();
+                  if (status.ok() && crc64(into) != one.entry.crc && !one.entry.lost() &&
+                      self->store_->state().table().owned(one.slot))
+                    self->store_->state().disown(one.slot, one.entry, self->tail_);
+                  self->read_unvouched();
                 });
 }
 

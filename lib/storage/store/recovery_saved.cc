@@ -22,6 +22,10 @@ void Recovery::take_note_of(const IndexBody& index, uint64_t lsn) {
 }
 
 void Recovery::load_saved_index() {
+  if (has_gap() && (!saved_ || saved_->body.lsn <= broken_lsn_)) {
+    saved_.reset();
+    return fail(*gap_error_);
+  }
   if (!saved_) return load_tables();
   const uint64_t offset = index_chunk_offset(superblock_.layout, saved_->body.home, 0);
   const auto chunk = [this](uint64_t at, Bytes bytes) -> Status {

@@ -18,6 +18,7 @@ void StoreImpl::save_index_after_round() {
     }
   }
   if (failure_ || !saver_.has_region() || saver_.active() || saved_.whole) return;
+  if (damage_) return;  // an index would hide the damage before the rewrite has ended
   const bool due = next_lsn_ - saved_.lsn > log_pages_ / 4 ||
                    (next_lsn_ - saved_.lsn > 4 && SP_BUGGIFY(store_index_saved_early, host_));
   if (!due && saved_.waiting.empty()) return;
@@ -56,6 +57,7 @@ void StoreImpl::log_saved_index() {
   if (!saved_.whole) return;
   builder_.append(RecordKind::index, 0, {struct_bytes(*saved_.whole)});
   saved_.home = saved_.whole->home;
+  saved_.newest = *saved_.whole;
   saved_.whole.reset();
   saved_.in_round = true;
 }

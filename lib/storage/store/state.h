@@ -134,6 +134,11 @@ class State {
   Status load_block(uint32_t slot, const Descriptor& entry, uint64_t tail, uint32_t& needs);
   Status replay(const Record& record, uint64_t lsn);
   Status finish_splits();  // after the last record
+  // Records are missing. So a record that places a block takes the slot from an earlier owner.
+  void expect_gaps() { has_gaps_ = true; }
+  void disown(uint32_t slot, Descriptor entry, uint64_t lsn);  // if the entry still has the slot
+  // Moves each object, with its undecided writes, from its set to this one.
+  void regroup(const std::function<SetId(SetId, ObjectId)>& set_for);
 
  private:
   Object& object(ObjectId id, SetId set);
@@ -160,7 +165,7 @@ class State {
   bool is_order(const WriteRecord& record, std::span<const uint32_t> slots);
   Status replay_write(const Record& record, uint64_t lsn);
   Status replay_placed(const Record& record, uint64_t lsn);
-  Status claim_for_replay(uint32_t slot, const Descriptor& owner);
+  Status claim_for_replay(uint32_t slot, const Descriptor& owner, uint64_t lsn);
   Status check_set_of(ObjectId id, SetId set, uint64_t lsn);
   // splitting.cc
   void move_object(Object& object, SetId to);
@@ -183,6 +188,7 @@ class State {
   std::set<std::pair<uint64_t, ObjectId>> tombstones_;
   std::set<SetId> believed_split_;  // by follow_split
   ChangeWatch* watch_ = nullptr;
+  bool has_gaps_ = false;
   uint64_t tombstone_bytes_ = 0;
   uint64_t blocks_decided_ = 0;
   uint64_t blocks_undecided_ = 0;

@@ -59,7 +59,32 @@ Status State::load_block(uint32_t slot, const Descriptor& entry, uint64_t tail, 
   return {};
 }
 
-Status State::claim_for_replay(uint32_t slot, const Descriptor& owner) {
+// A lost record has freed the slot. It may also have decided the write that has the slot, whose
+// other blocks are then still needed.
+void State::disown(uint32_t slot, Descriptor entry, uint64_t lsn) {
+  const auto has_slot = [slot](const Undecided& write) {
+    return std::ranges::count(write.slots.view(), slot) != 0;
+  };
+  for (auto& [id, state] : sets_) {
+    const auto write = std::ranges::find_if(state.undecided, has_slot);
+    if (write == state.undecided.end()) continue;
+    if (is_early(write->record.version)) {
+      free_undecided(*write, lsn);
+      state.undecided.erase(write);
+    } else {
+      show_up_to(state, write->record.version);
+    }
+  }
+  if (Object* const owner = find(entry.object_id()); owner && owner->slot(entry.block()) == slot) {
+    remove_block(*owner, entry.block(), lsn);
+    erase_if_empty(*owner);
+  }
+  for (const Commit& commit : std::exchange(commits_, {})) settle(commit);
+}
+
+Status State::claim_for_replay(uint32_t slot, const Descriptor& owner, uint64_t lsn) {
+  if (has_gaps_ && table_.owned(slot) && table_.find(slot) != nullptr)
+    disown(slot, table_.descriptor(slot), lsn);
   if (table_.owned(slot))
     return Error(Code::damaged, "slot " + std::to_string(slot) + " was given to " +
                                     name_of(owner.object_id()) + " while in use");
@@ -99,7 +124,8 @@ Status State::replay_write(const Record& record, uint64_t lsn) {
     SP_CHECK(claim_for_replay(
         slots[i],
         make_descriptor(write.object, write.set, write.first_block + static_cast<uint32_t>(i),
-                        write.version, write_crc(record, i))));
+                        write.version, write_crc(record, i)),
+        lsn));
   add_write(write, slots, lsn);
   return {};
 }
@@ -110,10 +136,11 @@ Status State::replay_placed(const Record& record, uint64_t lsn) {
   SP_CHECK(check_set_of(id, SetId::from_packed(head.set), lsn));
   for (size_t i = 0; i < head.count; i++) {
     const auto entry = record.entry<ObjectBody, RecoveredEntry>(i);
-    SP_CHECK(
-        claim_for_replay(entry.slot, make_descriptor(id, SetId::from_packed(head.set), entry.block,
-                                                     Version::from_packed(entry.version), entry.crc,
-                                                     (record.flags & flag_lost) != 0)));
+    SP_CHECK(claim_for_replay(entry.slot,
+                              make_descriptor(id, SetId::from_packed(head.set), entry.block,
+                                              Version::from_packed(entry.version), entry.crc,
+                                              (record.flags & flag_lost) != 0),
+                              lsn));
     if (record.is_move())
       move_block(object(id, SetId::from_packed(head.set)), entry.block, entry.slot,
                  Version::from_packed(entry.version), lsn);

@@ -410,9 +410,20 @@ void StoreImpl::save_index(Done durable) {
   if (failure_) return refuse(std::move(durable), *failure_);
   if (options_.verify_only)
     return refuse(std::move(durable), Error(Code::refused, "the store is open for reading only"));
-  saved_.waiting.push_back(std::move(durable));
-  want_round_ = true;  // it is of the moment after a round
-  wake();
+  const auto save = [this](Done done) {
+    if (failure_) return done.call_once(*failure_);
+    saved_.waiting.push_back(std::move(done));
+    want_round_ = true;  // it is of the moment after a round
+    wake();
+  };
+  // Without an index, the next opening needs each page of the log. A checkpoint frees the log, and
+  // takes the table entries out of an index that was too large.
+  save([this, save, asked = next_lsn_,
+        call = std::make_shared<Done>(std::move(durable))](Status status) {
+    const bool was_too_large = saved_.lsn > asked && saved_.newest.lsn < asked;
+    if (!status.ok() || failure_ || !was_too_large) return call->call_once(std::move(status));
+    checkpoint([save, call](const Status&) { save(std::move(*call)); });
+  });
 }
 
 void StoreImpl::pack(const PackRequest& request, std::function<void(PackStep)> done) {

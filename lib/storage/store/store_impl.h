@@ -2,7 +2,7 @@
 // the next. Effects on State happen when the round is durable, in the order of the calls. A
 // Reclaimer frees the log in the background. What needs slot table entries that are not in memory
 // waits for them (waits.cc). More of it: rounds.cc, round_writes.cc, removals.cc, reads.cc,
-// saving.cc, raising.cc, splitting.cc, writing_ahead.cc.
+// saving.cc, raising.cc, splitting.cc, writing_ahead.cc, scrubbing.cc, rewriting.cc.
 #pragma once
 #include <deque>
 
@@ -91,6 +91,7 @@ class StoreImpl final : public Store, private ReclaimedLog {
   std::unique_ptr<io::Disk> take_disk() { return std::move(disk_); }  // nothing is on its way
   void set_damage(Damage damage) { damage_ = std::move(damage); }
   void note_removal() { volume_removals_++; }
+  void note_saved_index(const IndexBody& index) { saved_.newest = index; }
   const disk::Superblock& superblock() const { return superblock_; }
   const LogPosition& log_position() const { return recovered_; }
   bool is_proven(uint32_t slot) const;  // false: a crash may have torn the round that wrote it
@@ -99,7 +100,15 @@ class StoreImpl final : public Store, private ReclaimedLog {
   // operations, so that a reactor that ends meanwhile ends it too.
   void start(const LogPosition& position, Done started, const std::shared_ptr<void>& keeper);
 
+  // damaged metadata
+  void note_damaged(const std::string& what);
+  uint32_t take_metadata_errors() { return std::exchange(metadata_errors_, 0); }
+  void renew_metadata(Done durable);  // frees the whole log, and saves the index
+  void rewrite(const Rewrite& how, io::DiskDone done);
+
  private:
+  friend class ScrubStep;
+
   // calls
   Operation* new_operation(Operation::Kind kind, Done done);
   void enqueue(Operation* operation);
@@ -188,6 +197,7 @@ class StoreImpl final : public Store, private ReclaimedLog {
   std::optional<Error> failure_;
   bool has_failed_by_damage_ = false;
   std::optional<Damage> damage_;
+  uint32_t metadata_errors_ = 0;
   LogPosition recovered_;
 
   // log
