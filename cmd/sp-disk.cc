@@ -1,7 +1,7 @@
 // sp-disk: the disks of the cluster.
 //   sp-disk list | show DISK | describe DISK TEXT | eject DISK | retest DISK | retrim DISK
 //   sp-disk drain [DISK] | healing | allow-reads DISK | pack DISK
-//   sp-disk forget DISK DISK [--accept-loss [--keep DISK]]
+//   sp-disk forget DISK DISK [--accept-loss [--keep DISK]] | accept-outdated --yes
 // Exit codes: sp(7). Disks are made with sp-disk-init(8) and checked offline with sp-disk-check(8).
 #include <fmt/format.h>
 
@@ -33,6 +33,23 @@ int forget(cli::Remote& remote, const Values& v) {
   }
   return remote.destroy(v.confirmation, "DisksList", api::DiskForget{v.disk, v.force},
                         fmt::format("disk {} forgotten", v.disk));
+}
+
+void add_accept_verb(cli::Options& options, cli::Remote& remote, cli::Confirmation& given) {
+  options.verb("accept-outdated", "Serve data that is left only on disks with damaged metadata.")
+      .flag("--yes", given.yes, "Confirm that some blocks may have older content.")
+      .flag("--dry-run", given.dry_run, "List the ranges that are concerned, and change nothing.")
+      .check([&given]() -> Status {
+        if (given.yes || given.dry_run) return {};
+        return Error(Code::invalid,
+                     "some blocks may get older content: see where with --dry-run, and confirm "
+                     "with --yes");
+      })
+      .run([&] {
+        if (given.dry_run) return remote.list("SpOutdatedRanges", cli::columns::losses);
+        return remote.change(cli::plain_post("SpOutdatedAccept"),
+                             "the damaged disks return with the newest version of each block");
+      });
 }
 
 }  // namespace
@@ -101,5 +118,6 @@ int main(int argc, char** argv) {
         return Error(Code::invalid, "--keep is for --accept-loss");
       })
       .run([&] { return forget(remote, v); });
+  add_accept_verb(options, remote, v.confirmation);
   return options.execute(argc, argv);
 }

@@ -52,6 +52,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-disk retrim") printf '%s\n' --help ;;
     "sp-disk pack") printf '%s\n' --help ;;
     "sp-disk forget") printf '%s\n' --accept-loss --dry-run --force --help '--keep=N' --yes ;;
+    "sp-disk accept-outdated") printf '%s\n' --dry-run --help --yes ;;
     "sp-disk-check ") printf '%s\n' --digest --exact '--format=table|tsv|json' --help --json '--locate=VOLUME:OBJECT:BLOCK' --no-data --no-header '--recovery-key=FILE' --summary --version ;;
     "sp-disk-init ") printf '%s\n' '--cluster=ID' '--config=PATH' --dry-run --encrypt --exact '--force-overwrite=NAME' '--format=table|tsv|json' --help '--id=N' --json --list --no-header '--node=N' '--parts=N' '--recovery-public-key=TEXT' --show-config '--size=SIZE' --sparse --version ;;
     "sp-disk-read ") printf '%s\n' --deleted --exact '--format=table|tsv|json' --help --json --list '--map=PATH' --no-header --outdated '--recovery-key=FILE' '--size=SIZE' --skip-damaged --version ;;
@@ -313,7 +314,7 @@ _sp_verbs() { # command: its verbs
     sp-cert) echo list trust authorities scraper ;;
     sp-check) echo cluster node disk care sites monitor ;;
     sp-csi) echo manifests ;;
-    sp-disk) echo drain healing list show describe eject retest allow-reads retrim pack forget ;;
+    sp-disk) echo drain healing list show describe eject retest allow-reads retrim pack forget accept-outdated ;;
     sp-dr) echo list show set remove check rpo test failover rejoin switch gate ;;
     sp-drive) echo list show advise serve release reset ;;
     sp-encrypt) echo status start pause resume new-recovery-key set-recovery-key check-recovery-key public-key new-secret rotate-secret adopt erase ;;

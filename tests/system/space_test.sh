@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # space_test.sh: a thin volume many times as large as the disks gets a file system and is trimmed, and leaves room to others. When the disks are full writers wait, reads and
-# discards go on; once a volume is deleted the writers go on, too, and the file system is whole. Then a disk whose log is damaged comes back by the commands that sp-status names.
+# discards go on; once a volume is deleted the writers go on, too, and the file system is whole. Then a disk whose log is damaged comes back by itself.
 # At last sp-disk retrim discards the free space of a drive, and nothing else, and sp-disk pack defragments it. Needs root, a FUSE device and a loop device.
 # shellcheck disable=SC1091,SC2154 # what one_cluster.sh sets
 set -euo pipefail
@@ -53,18 +53,13 @@ wait_for '[ -s "$dir/work.log" ] && [ -s "$dir/file.log" ]'
 umount "$dir/mnt"
 e2fsck -fn "$dir/dev/thin" >"$dir/fsck.log" 2>&1 || fail "the file system is damaged"
 
-# Bits flip in the log of a disk: what sp-status says brings it back.
+# Bits flip in the log of a disk: it comes back by itself.
 cluster kill 3 >/dev/null
 disk=$dir/cluster/disks/301
 log=$(od -An -tu8 -j56 -N8 "$disk") # see sp-disk-format(5)
 for page in 1 2 3 4; do dd if=/dev/urandom of="$disk" bs=1 seek=$((log + page * 4096 + 200)) count=8 conv=notrunc status=none; done
 cluster start 3 >/dev/null
-advice() { (sp-status --format=tsv 2>/dev/null || true) | grep -o 'sp-disk-init [^;]*'; }
-wait_for '[ -n "$(advice)" ]'
-make_anew=$(advice)
-cluster stop 3 >/dev/null
-eval "$make_anew" >/dev/null || fail "this does not make the disk anew: $make_anew"
-cluster start 3 >/dev/null
+wait_for 'sp-disk show 301 --json 2>/dev/null | jq -e ".ioErrors > 0" >/dev/null'
 sp-status --wait healthy --timeout 60s >/dev/null || fail "the disk does not come back: $(text)"
 
 # A drive that takes discards: a loop device, which punches holes into its file. A server sends none to what sysfs shows as a loop device, so this one gets

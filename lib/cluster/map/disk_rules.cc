@@ -5,6 +5,7 @@
 #include "cluster/map/band_rules.h"
 #include "cluster/map/heal_rules.h"
 
+#include "cluster/map/outdated_disks.h"
 #include "platform/base/planted.h"
 
 namespace sp::map {
@@ -24,7 +25,7 @@ std::string with_safe_advice(const Map& map, DiskId disk, std::string failure) {
   const size_t advice = failure.find(advice_to_format);
   if (advice == std::string::npos) return failure;
   const auto has_disk = [disk](const auto& disks) { return std::ranges::count(disks, disk) != 0; };
-  bool is_needed = false;
+  bool is_needed = is_outdated(map, disk);
   for (const auto& [id, set] : map.sets)
     is_needed |= (has_disk(set.base) || has_disk(set.target)) && is_down(map, set);
   for (const auto& [id, band] : map.bands)

@@ -1,6 +1,7 @@
 #include "cluster/map/outdated_disks.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "cluster/map/band_rules.h"
 
@@ -40,6 +41,14 @@ bool has_needed_column(const Map& map, DiskId disk) {
     return std::ranges::count(row.second.columns, disk) != 0 &&
            columns_serving(map, row.second) < data_columns(row.second);
   });
+}
+
+std::vector<DiskId> sources_of(const DiskSet& set, DiskId kept) {
+  std::vector<DiskId> sources = set.target;
+  for (const DiskId disk : set.base) std::erase(sources, disk);
+  sources.push_back(kept);
+  std::ranges::remove_copy(set.base, std::back_inserter(sources), kept);
+  return sources;
 }
 
 bool is_accepted_source(const Map& map, SetId set, DiskId disk) {

@@ -152,7 +152,7 @@ Status apply_one(Draft& draft, const AcceptOutdated& command) {
     loss.accepted_ms = command.accepted_ms;
     loss.epoch = after.epoch;
     loss.kept = after.base.front();
-    loss.sources = before.base;
+    loss.sources = sources_of(before, loss.kept);
     groups.insert(after.id.group);
   }
   for (const DiskId disk : disks) draft.edit<DiskCare>(disk).outdated_accepted = true;

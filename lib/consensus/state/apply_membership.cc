@@ -98,6 +98,23 @@ DiskSet with_copy_staying(const Map& map, const DiskSet& set, DiskId lost, const
   return retarget(set, std::move(target), up, map.groups.at(set.id.group).copies).set;
 }
 
+// Another member of the former base collects the blocks of these sets (Loss::sources).
+void hand_over_kept_copies(Draft& draft, DiskId disk, const DiskUp& up) {
+  for (auto& [id, loss] : std::map(draft.map().losses)) {
+    if (loss.kept != disk) continue;
+    std::erase_if(loss.sources, [&](DiskId one) { return draft.find<Disk>(one) == nullptr; });
+    const auto kept = std::ranges::find(loss.sources, disk);
+    if (loss.sources.end() - kept < 2) continue;
+    loss.kept = *loss.sources.erase(kept);
+    DiskSet set = *draft.find<DiskSet>(loss.set);
+    set.base = set.acting = {loss.kept};
+    set = accept_outdated(set, up).set;
+    loss.epoch = set.epoch;
+    draft.edit<DiskSet>(set.id) = set;
+    draft.edit<Loss>(set.id) = loss;
+  }
+}
+
 DisksBefore disks_before(const Draft& draft, const std::vector<Disk>& disks) {
   DisksBefore before;
   for (const Disk& disk : disks)
@@ -334,6 +351,7 @@ Status apply_one(Draft& draft, const ForgetDisk& command) {
     return draft.find<Disk>(disk) != nullptr && draft.find<Disk>(disk)->up;
   };
   for (const std::string& name : groups) draft.edit<PlacementGroup>(name).disks.erase(id);
+  hand_over_kept_copies(draft, id, up);
   std::vector<SetEvent> events;
   for (const auto& [set_id, set] : draft.map().sets) {
     const bool in_base = std::find(set.base.begin(), set.base.end(), id) != set.base.end();

@@ -4,6 +4,7 @@
 
 #include "api/calls/disks.h"
 #include "cluster/map/band_rules.h"
+#include "cluster/map/outdated_disks.h"
 #include "cluster/map/striping.h"
 #include "mgmt/calls/arguments.h"
 #include "mgmt/planning/views.h"
@@ -120,6 +121,28 @@ Reply disk_ignore(Context& context, DiskIgnore request, Fields& faults) {
   return context.commit_and_confirm(map::AcceptLoss{disk, 0, context.time_ms(), request.keep_disk});
 }
 
+Reply outdated_ranges(Context& context) {
+  const map::Map& map = context.map();
+  std::set<SetId> sets;
+  for (const auto& [id, set] : map.sets)
+    if (map::needs_acceptance(map, set)) sets.insert(id);
+  for (const auto& [id, band] : map.bands) {
+    const uint32_t k = map::data_columns(band);
+    if (map::columns_serving(map, band) >= k) continue;
+    for (uint32_t position = 0; position < k; ++position)
+      if (map::is_outdated(map, band.columns[position]))
+        sets.insert(map::set_of_band(id, k, position));
+  }
+  Json json;
+  put_ranges(json, map, sets);
+  return json.take();
+}
+
+Reply accept_outdated_disks(Context& context) {
+  SP_CHECK(check_no_members(context));
+  return context.commit_and_confirm(map::AcceptOutdated{context.time_ms()});
+}
+
 Reply volume_abandon_disk(Context& context, VolumeAbandonDisk request, Fields& faults) {
   auto volume = context.volume(request.volume);
   if (!volume.ok()) {
@@ -144,6 +167,14 @@ CallRows loss_calls() {
         "List the further ranges that are lost if other disks that are down are given up too.",
         needs(Role::viewer)},
        disk_shared_losses},
+      {{"GET", "SpOutdatedRanges",
+        "List the ranges of volumes and snapshots that wait only for disks with damaged metadata.",
+        needs(Role::viewer)},
+       outdated_ranges},
+      {{"POST", "SpOutdatedAccept",
+        "Serve the newest version of each block that disks with damaged metadata still have.",
+        needs(Role::admin)},
+       accept_outdated_disks},
       disk_ignore,
       volume_abandon_disk};
 }

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "api/fields.h"
+#include "cluster/map/outdated_disks.h"
 #include "mgmt/planning/planned_warnings.h"
 #include "mgmt/planning/views.h"
 #include "mgmt/status/parts.h"
@@ -86,7 +87,15 @@ class SetTroubles {
     std::set<DiskId> missing;
     for (const DiskId disk : state.set->base)
       if (!map_.disk_serves(disk)) missing.insert(disk);
-    Troubled& troubled = state.soon ? soon_ : missing.empty() ? lone_ : waiting_;
+    bool soon = state.soon;
+    if (const auto loss = map_.losses.find(state.set->id); loss != map_.losses.end()) {
+      for (const DiskId disk : loss->second.sources) {
+        if (!map_.disks.contains(disk) || map_.disk_serves(disk)) continue;
+        missing.insert(disk);
+        soon = false;
+      }
+    }
+    Troubled& troubled = soon ? soon_ : missing.empty() ? lone_ : waiting_;
     troubled.sets.push_back(state.set->id);
     troubled.disks.merge(missing);
   }
@@ -94,6 +103,15 @@ class SetTroubles {
     if (!waiting_.sets.empty()) say(waiting_, "waits for " + disks_text(waiting_.disks), findings);
     if (!lone_.sets.empty()) say(lone_, "no copy is up", findings);
     if (!soon_.sets.empty()) say(soon_, "its primary makes the copies agree", findings);
+    std::vector<std::string> damaged;
+    for (const DiskId disk : map::disks_to_accept(map_)) damaged.push_back(std::to_string(disk));
+    if (damaged.empty()) return;
+    findings.critical(
+        FindingCode::sets_down,
+        fmt::format(
+            "some data has no better copy than on disk{} {}, whose metadata is damaged: "
+            "'sp-disk accept-outdated' serves the newest version of each block that is left",
+            damaged.size() == 1 ? "" : "s", some_of(damaged, 8)));
   }
 
  private:

@@ -91,6 +91,7 @@ Copies copies_of(const Disks& disks, SetId set) {
     candidate.is_complete =
         row_counts ? std::find(row->base.begin(), row->base.end(), id) != row->base.end()
                    : !candidate.record.recovering && candidate.record.epoch == epoch;
+    if (store::is_outdated(candidate.record)) candidate.is_complete = false;
     if (SP_PLANTED_BUG(bare_believes_old_copies)) candidate.is_complete = true;
   }
   // The row may be a moment old. An intact copy must not pass a damaged one that is newer.

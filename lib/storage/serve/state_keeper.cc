@@ -117,7 +117,7 @@ void StateKeeper::begin_whole() {
   const io::Instant now = host_.clock.now();
   if (now < retry_) return;
   const StateFeed::Form wanted = form();
-  const bool must = is_due() && !can_append();
+  const bool must = is_damaged_ || (is_due() && !can_append());
   const uint64_t journal = writer_.journal_bytes();
   // Journals of a server's disks grow unevenly. They share an image, and so stay in step.
   if (!must && journal <= journal_bytes_max() / 4 * 3) return;
@@ -158,6 +158,8 @@ void StateKeeper::seal() {
   whole.stamp.notes = notes_;
   if (whole.form == StateFeed::Form::journal) whole.stamp.nonce = host_.random.number() | 1;
   copy_bytes_ = whole.bytes;
+  is_damaged_ = false;
+  ++seals_;
   if (!is_older)
     return writer_.seal(whole.stamp, nullptr, {}, then_keep(whole.stamp, whole.position));
   disk::StateStamp newer = feed_.stamp();
@@ -214,6 +216,23 @@ void StateKeeper::settle(Callback<void(Status)> done) {
   }
   settled_ = std::move(done);
   advance();
+}
+
+void StateKeeper::verify(std::function<void(bool)> done) {
+  const std::function compare = [this, alive = alive_, before = copy_, seals = seals_,
+                                 done = std::move(done)](const Result<disk::StateCopy>& found) {
+    if (!*alive) return;
+    // A record may have only new notes. Its loss would still hide all later records.
+    const bool has_newer_notes = writing_ || copy_.notes != before.notes;
+    const bool has_all =
+        found.ok() &&
+        (found->index > before.index ||
+         (found->index == before.index && (has_newer_notes || found->notes == before.notes)));
+    const bool is_intact = has_all || before.index == 0 || seals != seals_;
+    is_damaged_ |= !is_intact;
+    done(is_intact);
+  };
+  disk::read_state_copy(store_.device(), superblock_, compare);
 }
 
 void StateKeeper::try_disk(Callback<void(Status)> done) {

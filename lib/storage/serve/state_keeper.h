@@ -49,6 +49,8 @@ class StateKeeper {
   // the epoch then refuses the disk, and does not overwrite what was written in that epoch.
   bool holds_back_epoch(uint64_t index) { return copy_.index < index && hurry(); }
 
+  // Reads the copy back. One that is damaged is written again soon.
+  void verify(std::function<void(bool is_intact)> done);
   // Writes a page and flushes, to see whether the disk takes it.
   void try_disk(Callback<void(Status)> done);
   // For an orderly end: `done` once the copy is of the newest map, or cannot be.
@@ -97,6 +99,8 @@ class StateKeeper {
   bool writing_ = false;   // anything but the bytes of a whole copy
   bool hurried_ = false;   // a write waits
   bool outgrown_ = false;  // the last image did not fit
+  bool is_damaged_ = false;
+  uint64_t seals_ = 0;
   Callback<void(Status)> settled_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -19,7 +19,8 @@ void ServerImpl::care_for_disks() {
     disk->scrubber->tick();
     disk->packing->tick();
   }
-  restore_tables();
+  care_for_damaged();
+  gather();
   guard_.tick();
 }
 
@@ -46,7 +47,7 @@ bool ServerImpl::is_at_rest(const std::shared_ptr<LocalDisk>& disk) {
 
 void ServerImpl::open_anew(DiskId id, const DiskGuard::Opened& done) {
   if (std::ranges::any_of(damaged_, [id](const auto& row) { return row.second.identity.id == id; }))
-    return done(Error(Code::transient, "its slot table is being restored"));
+    return done(Error(Code::transient, "its metadata is being repaired"));
   std::string path;
   bool reads_whole_table = false;
   if (const auto found = context_.disks.find(id); found != context_.disks.end()) {

@@ -1,5 +1,6 @@
-// Disks that have lost pages of their slot table (upkeep/table_restorer.h), and what other servers
-// ask about copies.
+// Disks that have damaged metadata, and what other servers ask about copies. Lost pages of a slot
+// table are restored if possible (upkeep/table_restorer.h). Otherwise, and after other damage, the
+// disk returns with outdated copies (upkeep/demoter.h).
 #include "storage/serve/repair.h"
 #include "storage/server/server_impl.h"
 
@@ -9,6 +10,9 @@ namespace {
 
 // A drive that keeps losing pages is not worth another attempt.
 constexpr uint32_t restorations_max = 3;
+// For the other copies to start. Restoring a page is much cheaper than comparing all objects.
+constexpr io::Duration restoring_patience = std::chrono::seconds(5);
+constexpr int64_t just_served_ms = int64_t{10} * 60 * 1000;  // by its copy of the agreed state
 
 bool is_known_as(const map::Map& map, const DiskIdentity& identity) {
   const auto row = map.disks.find(identity.id);
@@ -20,43 +24,95 @@ bool is_known_as(const map::Map& map, const DiskIdentity& identity) {
 void ServerImpl::open_device(const std::string& path, bool reads_whole_table,
                              std::function<void(Result<OpenedDisk>)> done) {
   store::Options options = options_.store;
-  options.ignore_saved_index |= reads_whole_table;
+  options.ignore_saved_index |= reads_whole_table || beyond_restoring_.contains(path);
   if (restorations_[path] < restorations_max && !SP_PLANTED_BUG(serve_gives_up_disk_for_table_page))
-    options.tolerates = store::Tolerance::table_pages;
+    options.tolerates =
+        beyond_restoring_.contains(path) ? store::Tolerance::all : store::Tolerance::table_pages;
+  if (options.tolerates == store::Tolerance::table_pages &&
+      !SP_PLANTED_BUG(serve_gives_up_disk_for_log_page)) {
+    done = [this, weak = std::weak_ptr<char>(alive_), path, done](Result<OpenedDisk> disk) {
+      if (weak.expired() || !disk.ok() || !disk->broken || disk->broken->code() != Code::damaged)
+        return done(std::move(disk));
+      beyond_restoring_.insert(path);
+      open_device(path, true, done);
+    };
+  }
   if (options_.open_disk) return options_.open_disk(host_, path, options, std::move(done));
   open_formatted_disk(host_, path, options, std::move(done));
 }
 
 void ServerImpl::take_damaged(const std::string& path, OpenedDisk disk) {
+  const bool can_restore = !beyond_restoring_.contains(path);
   host_.log.error(
-      "disk has lost pages of its slot table",
+      can_restore ? "disk has lost pages of its slot table" : "disk has damaged metadata",
       {{"path", path}, {"disk", disk.id}, {"why", disk.store->damage()->error.message()}});
   DamagedDisk& damaged = damaged_[path];
   damaged.identity = identity_of(path, disk);
-  damaged.restorer =
-      std::make_unique<upkeep::TableRestorer>(context_, disk.id, std::move(disk.store));
+  damaged.store = std::move(disk.store);
+  damaged.counts = disk.counts;
+  upkeep::Demoter::Past& past = damage_pasts_[path];
+  past.has_just_served |= damaged.identity.marked_ms > host_.clock.wall_ms() - just_served_ms;
+  damaged.demoter = std::make_unique<upkeep::Demoter>(context_, disk.id, *damaged.store, past);
+  if (can_restore)
+    damaged.restorer = std::make_unique<upkeep::TableRestorer>(context_, disk.id, *damaged.store);
 }
 
-void ServerImpl::restore_tables() {
+void ServerImpl::care_for_damaged() {
   for (auto& [path, disk] : damaged_) {
-    if (!disk.restorer) continue;
-    if (disk.restorer->is_done()) {
-      disk.restorer.reset();
-      ++restorations_[path];
-      retry_at_[path] = context_.now();
-      continue;
-    }
-    const bool is_ours = is_known_as(context_.map(), disk.identity);
-    if (is_ours && context_.now() < context_.member.lease_until()) disk.restorer->tick();
-    const std::string obstacle =
-        is_ours ? disk.restorer->obstacle() : "the cluster does not know this disk";
-    std::string why = "lost pages of its slot table are being restored from other copies";
-    if (!obstacle.empty()) {
-      const Error error(Code::damaged, disk.restorer->damage().message() +
-                                           ". The lost pages are not restored: " + obstacle);
-      why = why_useless(error, disk.identity.id, path);
-    }
-    strangers_[path] = {wire::StrangerKind::unknown, 0, 0, path, std::move(why)};
+    if (!disk.store) continue;
+    strangers_[path] = {wire::StrangerKind::unknown, 0, 0, path, why_damaged(path, disk)};
+    if (!repair(path, disk)) continue;
+    disk = {disk.identity};
+    retry_at_[path] = context_.now();
+  }
+}
+
+bool ServerImpl::repair(const std::string& path, DamagedDisk& disk) {
+  if (disk.restorer ? disk.restorer->is_done() : disk.demoter->is_done()) {
+    if (disk.counts && disk.counts->in_flight > 0) return false;
+    ++restorations_[path];
+    repaired_.insert(path);
+    return true;
+  }
+  const io::Instant now = context_.now();
+  if (!is_known_as(context_.map(), disk.identity) || now >= context_.member.lease_until())
+    return false;
+  if (!disk.restorer) {
+    if (disk.demoter->tick()) disk.demoter->rewrite();
+    return false;
+  }
+  if (disk.restorer->obstacle().empty()) disk.demotes_at = now + restoring_patience;
+  if (now >= disk.demotes_at && disk.demoter->tick() && disk.restorer->is_idle()) {
+    beyond_restoring_.insert(path);
+    return true;
+  }
+  disk.restorer->tick();
+  return false;
+}
+
+std::string ServerImpl::why_damaged(const std::string& path, const DamagedDisk& disk) const {
+  const std::string obstacle = is_known_as(context_.map(), disk.identity)
+                                   ? disk.demoter->obstacle()
+                                   : "the cluster does not know this disk";
+  if (obstacle.empty()) return "its damaged metadata is being repaired from other copies";
+  std::string why = disk.store->damage()->error.message();
+  if (disk.restorer && !disk.restorer->obstacle().empty())
+    why += ". The lost pages are not restored: " + disk.restorer->obstacle();
+  why += ". The disk does not return by itself: " + obstacle;
+  return why_useless(Error(Code::damaged, why), disk.identity.id, path);
+}
+
+void ServerImpl::gather() {
+  std::vector<SetId> over;
+  for (auto& [set, gatherer] : gatherers_) {
+    if (gatherer.is_over())
+      over.push_back(set);
+    else
+      gatherer.tick();
+  }
+  for (const SetId set : over) {
+    gatherers_.erase(set);
+    update_set(set);
   }
 }
 

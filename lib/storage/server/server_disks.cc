@@ -179,13 +179,19 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
   if (opened.counts && opened.superblock && !SP_PLANTED_BUG(serve_writes_behind_all_reads))
     opened.counts->windowed_from = opened.superblock->layout.data_offset;
   disk->counts = std::move(opened.counts);
-  if (disk->keeper) {
-    disk->scrubber = std::make_shared<upkeep::Scrubber>(context_, *disk);
-    disk->packing = std::make_shared<upkeep::PackPace>(context_, *disk);
-  }
-  if (options_.disk_keys && opened.device != nullptr)
+  upkeep::Encrypter* encrypter = nullptr;
+  if (options_.disk_keys && opened.device != nullptr) {
     encrypters_[disk->id] = std::make_unique<upkeep::Encrypter>(
         context_, *disk, *opened.device, *opened.superblock, *options_.disk_keys);
+    encrypter = encrypters_[disk->id].get();
+  }
+  if (disk->keeper) {
+    disk->scrubber = std::make_shared<upkeep::Scrubber>(context_, *disk, encrypter);
+    disk->packing = std::make_shared<upkeep::PackPace>(context_, *disk);
+    upkeep::count_errors(*disk, repaired_.erase(path));
+  }
+  beyond_restoring_.erase(path);
+  damage_pasts_.erase(path);
   broken_.erase(disk->id);
   // Replicas of all sets it knows: they hold the promised epochs.
   for (const auto& record : disk->store->sets()) {

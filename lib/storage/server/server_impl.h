@@ -17,8 +17,10 @@
 #include "storage/serve/strangers.h"
 #include "storage/server/server.h"
 #include "storage/upkeep/coder.h"
+#include "storage/upkeep/demoter.h"
 #include "storage/upkeep/encrypter.h"
 #include "storage/upkeep/former_copies.h"
+#include "storage/upkeep/gatherer.h"
 #include "storage/upkeep/keeper.h"
 #include "storage/upkeep/table_restorer.h"
 
@@ -79,7 +81,11 @@ class ServerImpl final : public Server {
   void open_device(const std::string& path, bool reads_whole_table,
                    std::function<void(Result<OpenedDisk>)> done);
   void take_damaged(const std::string& path, OpenedDisk disk);
-  void restore_tables();
+  struct DamagedDisk;
+  void care_for_damaged();
+  bool repair(const std::string& path, DamagedDisk& disk);  // true: it is to be opened again
+  std::string why_damaged(const std::string& path, const DamagedDisk& disk) const;
+  void gather();
   void answer_inspection(const wire::InspectCopy& request,
                          const Exchange::Answer<wire::InspectCopy>& reply);
   // server_care.cc
@@ -165,10 +171,18 @@ class ServerImpl final : public Server {
   std::map<std::string, Candidate> candidates_;  // by path: opened, and not used yet
   struct DamagedDisk {
     DiskIdentity identity;
-    std::unique_ptr<upkeep::TableRestorer> restorer;  // null: the disk is being opened again
+    std::unique_ptr<upkeep::TableRestorer> restorer{};  // null: more than table pages is lost
+    std::unique_ptr<upkeep::Demoter> demoter{};
+    std::unique_ptr<store::Store> store{};  // null: the disk is being opened again
+    io::Instant demotes_at{};
+    std::shared_ptr<const io::DiskCounts> counts{};
   };
+  std::map<std::string, upkeep::Demoter::Past> damage_pasts_;
   std::map<std::string, DamagedDisk> damaged_;  // by path
   std::map<std::string, uint32_t> restorations_;
+  std::set<std::string> beyond_restoring_;  // paths that are opened with Tolerance::all
+  std::set<std::string> repaired_;          // and not yet counted as an error
+  std::map<SetId, upkeep::Gatherer> gatherers_;
   std::map<std::string, wire::Stranger> strangers_;
   std::map<DiskId, io::Instant> doubted_since_;  // that the cluster has as another one
   std::map<DiskId, BrokenDisk> broken_;          // could not be opened

@@ -386,6 +386,10 @@ void ServerImpl::update_set(SetId set) {
   LocalDisk* const disk = context_.disk(first);
   // An epoch that is activated already was led by somebody who is no more; the map will move on.
   if (disk != nullptr && !row->activated && context_.holds(first) && primaries_.count(set) == 0) {
+    if (upkeep::needs_gathering(context_.map(), *disk, set)) {
+      gatherers_.try_emplace(set, context_, *disk, set);
+      return;
+    }
     auto primary = std::make_shared<Primary>(context_, *disk, *row, min_copies,
                                              std::exchange(operations_[set], {}), fences_.at(set));
     primaries_.emplace(set, primary);

@@ -19,6 +19,9 @@ class Encrypter {
             const disk::Superblock& superblock, const disk::Keyring& keys);
 
   void tick();
+  // Until release(), the caller alone writes superblocks. False: a step is in progress.
+  bool hold() { return !std::exchange(is_busy_, true); }
+  void release() { is_busy_ = false; }
 
  private:
   bool is_usable() const;

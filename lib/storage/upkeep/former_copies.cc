@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/outdated_disks.h"
 #include "platform/base/planted.h"
 #include "storage/serve/copies.h"
 #include "storage/serve/repair.h"
@@ -74,6 +75,7 @@ void FormerCopies::consider(const LocalDisk& disk, const map::DiskSet& row) {
   if (row.revision == copy.kept_revision && context_.now() < copy.again_at) return;
   // It may be the best copy that is left (map/loss.h).
   if (!context_.map().disk_serves(row.acting.front())) return;
+  if (map::is_accepted_source(context_.map(), row.id, disk.id)) return;
   bool is_connected = true;
   for (const DiskId id : row.acting) {
     const ServiceId server = context_.place(id).server;

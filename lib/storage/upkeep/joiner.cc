@@ -7,6 +7,7 @@
 #include "storage/serve/copies.h"
 #include "storage/serve/inspect.h"
 #include "storage/serve/repair.h"
+#include "storage/store/damage.h"
 #include "storage/upkeep/set_work.h"
 #include "storage/upkeep/source_check.h"
 
@@ -330,7 +331,8 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   }
   // A copy that had left the set may hold blocks whose discards nobody remembers any more.
   const auto own = primary_.disk().store->set_record(primary_.set());
-  const bool too_old = !cleared && own && reply->complete_to < own->complete_to &&
+  const bool is_outdated = store::marks_outdated(reply->complete_to);
+  const bool too_old = !cleared && own && (is_outdated || reply->complete_to < own->complete_to) &&
                        !SP_PLANTED_BUG(serve_completes_from_any_age);
   must_clear_ = too_old && (must_clear_ || reply->decided_to > primary_.decided_to());
   compares_all_ = too_old && can_inspect_ && !must_clear_;

@@ -9,6 +9,7 @@
 #include "storage/serve/columns.h"
 #include "storage/serve/places.h"
 #include "storage/serve/repair.h"
+#include "storage/store/damage.h"
 
 namespace sp::upkeep {
 
@@ -43,9 +44,11 @@ struct Scrubber::Reading {
   std::shared_ptr<LostBlocks> lost = std::make_shared<LostBlocks>();
 };
 
-Scrubber::Scrubber(Context& context, LocalDisk& disk)
+Scrubber::Scrubber(Context& context, LocalDisk& disk, Encrypter* encrypter)
     : context_(context),
       disk_(disk),
+      metadata_(context, disk, encrypter),
+      awaits_recovery_(has_outdated_copy()),
       blocks_at_a_time_(limits::io_blocks_max / 4),
       again_pause_(again_first),
       measured_from_(context.now()),
@@ -68,10 +71,15 @@ bool Scrubber::runs() const {
 
 bool Scrubber::by_hand() const {
   const disk::DiskNotes& notes = disk_.keeper->notes();
-  return runs() && notes.scrubs_begun != notes.scrubs_done;
+  return runs() && (is_hurried_ || notes.scrubs_begun != notes.scrubs_done);
+}
+
+bool Scrubber::has_outdated_copy() const {
+  return std::ranges::any_of(disk_.store->sets(), store::is_outdated);
 }
 
 void Scrubber::tick() {
+  count_errors(disk_, store::take_metadata_errors(*disk_.store));
   look_at_changed();
   if (reading_ || rest_.armed() || !context_.serves(disk_.id)) return;
   const auto found = context_.map().disk_care.find(disk_.id);
@@ -89,6 +97,11 @@ void Scrubber::tick() {
   }
   const int64_t now = now_ms();
   if (next_at_) advance(now);
+  if (awaits_recovery_ && !has_outdated_copy()) {
+    awaits_recovery_ = false;
+    begin(care, now);
+    is_hurried_ = true;
+  }
   if (is_wanted(care, now)) begin(care, now);
   if (look_again()) return;
   const bool goes_on = context_.tuning.scrub_period > io::Duration::zero() || by_hand();
@@ -107,6 +120,7 @@ bool Scrubber::is_wanted(const map::DiskCare* care, int64_t now) const {
 }
 
 void Scrubber::begin(const map::DiskCare* care, int64_t now) {
+  metadata_.restart();
   disk::DiskNotes notes = disk_.keeper->notes();
   notes.scrub_begun_ms = now;
   notes.scrub_at = 0;
@@ -121,6 +135,7 @@ void Scrubber::begin(const map::DiskCare* care, int64_t now) {
 
 void Scrubber::end(int64_t now) {
   SP_PROBE(serve_scrub_ended);
+  is_hurried_ = false;
   disk::DiskNotes notes = disk_.keeper->notes();
   notes.scrub_ended_ms = now;
   notes.scrub_at = over;
@@ -152,6 +167,11 @@ void Scrubber::go_on() {
   }
   reading_ = true;
   others_ = asked() - asked_last_ > upkeep_max;
+  if (notes.scrub_at == 0 && !metadata_.is_done())
+    return metadata_.step(blocks_at_a_time_, [this, begun = context_.now()] {
+      reading_ = false;
+      regulate(context_.now() - begun);
+    });
   disk_.store->verify_slots(
       static_cast<uint32_t>(notes.scrub_at), blocks_at_a_time_,
       [this, alive = alive_, begun = context_.now()](const Result<store::VerifiedSlots>& verified) {
@@ -188,6 +208,9 @@ void Scrubber::suspect(const std::vector<store::StoredBlock>& blocks) {
   if (suspects_.size() >= left_max) return;  // while it is paused; the pass finds them again
   for (const store::StoredBlock& block : blocks) {
     if (block.is_intact) continue;
+    // The set may not have such a block any more.
+    if (const auto own = disk_.store->set_record(block.set); own && store::is_outdated(*own))
+      continue;
     const map::DiskSet* const row = context_.row(block.set);
     const bool led_here = row != nullptr && !row->acting.empty() && row->acting.front() == disk_.id;
     if (!led_here && SP_PLANTED_BUG(serve_scrubs_what_it_leads)) continue;

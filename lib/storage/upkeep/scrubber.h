@@ -6,7 +6,8 @@
 // "Progress-based regulation of low-importance processes", 1999): after each read it rests, and as
 // long as others use the disk it takes a twentieth of its time; it reads less at a time when a read
 // was long. Administrators ask for a pass at once, which rests less, and pause it (map::DiskCare).
-// Where it is stands in disk::DiskNotes, so a restart goes on there.
+// Where it is stands in disk::DiskNotes, so a restart goes on there. A pass begins with the
+// metadata (upkeep/metadata_scrub.h).
 //
 // Damage that no copy can mend now is remembered, and tried again. Thread rule: the server's
 // reactor. The disk outlives its Scrubber.
@@ -16,14 +17,15 @@
 #include <memory>
 #include <vector>
 
+#include "storage/upkeep/metadata_scrub.h"
 #include "storage/upkeep/serving.h"
 
 namespace sp::upkeep {
 
 class Scrubber final : public Scrubbing {
  public:
-  // The disk has a keeper.
-  Scrubber(Context& context, LocalDisk& disk);
+  // The disk has a keeper. `encrypter` may be null.
+  Scrubber(Context& context, LocalDisk& disk, Encrypter* encrypter);
   ~Scrubber() override { *alive_ = false; }
 
   void tick() override;
@@ -49,6 +51,7 @@ class Scrubber final : public Scrubbing {
 
   bool runs() const;
   bool by_hand() const;
+  bool has_outdated_copy() const;
   bool is_wanted(const map::DiskCare* care, int64_t now_ms) const;
   bool is_due(int64_t now_ms) const;
   void begin(const map::DiskCare* care, int64_t now_ms);
@@ -70,6 +73,10 @@ class Scrubber final : public Scrubbing {
 
   Context& context_;
   LocalDisk& disk_;
+  MetadataScrub metadata_;
+  // A lost record may have moved a block, and a comparison of copies reads no content. So a pass
+  // follows at once when the outdated copies of the disk have recovered.
+  bool awaits_recovery_, is_hurried_ = false;
   std::deque<Piece> suspects_;       // to be read with repair, before the pass goes on
   std::optional<uint64_t> next_at_;  // DiskNotes::scrub_at, once these are done
   uint32_t blocks_at_a_time_;

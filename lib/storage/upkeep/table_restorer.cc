@@ -23,8 +23,8 @@ bool has_block(const wire::CopyRecord& record, ObjectId object, uint32_t block) 
 
 }  // namespace
 
-TableRestorer::TableRestorer(Context& context, DiskId disk, std::unique_ptr<store::Store> store)
-    : context_(context), disk_(disk), store_(std::move(store)), next_(context.now()) {
+TableRestorer::TableRestorer(Context& context, DiskId disk, store::Store& store)
+    : context_(context), disk_(disk), store_(&store), next_(context.now()) {
   for (const store::SetRecord& record : store_->sets())
     if (record.complete_to > store_->decided_to(record.set))
       store_->decide(record.set, record.complete_to);
@@ -40,12 +40,12 @@ void TableRestorer::answer(const wire::InspectCopy& request,
   });
 }
 
-// This disk may have missed splits.
-std::optional<store::SetRecord> TableRestorer::own_record(SetId set) const {
-  if (auto own = store_->set_record(set)) return own;
-  const uint32_t first = context_.map().groups.at(set.group).first_set_count;
+std::optional<store::SetRecord> record_covering(const map::Map& map, const store::Store& store,
+                                                SetId set) {
+  if (auto own = store.set_record(set)) return own;
+  const uint32_t first = map.groups.at(set.group).first_set_count;
   for (uint32_t count = first; count != 0 && count <= set.index; count *= 2) {
-    auto record = store_->set_record(set_before_split(set, count));
+    auto record = store.set_record(set_before_split(set, count));
     if (record && record->span.count <= count) return record;
   }
   return std::nullopt;
@@ -63,7 +63,7 @@ void TableRestorer::tick() {
   }
   step_ = Step::asking;
   for (const auto& [id, row] : context_.map().sets) {
-    const auto own = own_record(id);
+    const auto own = record_covering(context_.map(), *store_, id);
     if (!own || complete_to(*own).is_zero()) continue;
     evidence_[id].may_belong.resize(store_->damage()->orphans.size(), true);
     for (const DiskId disk : row.target)
@@ -215,7 +215,7 @@ std::string TableRestorer::why_unsafe(const store::Adoption& adoption) const {
         may_lack_block(record.set))
       return "they may describe erasure-coded data";
   for (const auto& [id, row] : context_.map().sets) {
-    const auto own = own_record(id);
+    const auto own = record_covering(context_.map(), *store_, id);
     if (own && !complete_to(*own).is_zero() && may_lack_block(id))
       return "no copy that can be reached knows all blocks of disk set " +
              std::to_string(id.group) + '.' + std::to_string(id.index);

@@ -10,7 +10,7 @@
 // orphan is also an orphan on all witnesses. So no block is lost unnoticed. A column has no
 // witness.
 //
-// Owned by the server. Thread rule: one reactor.
+// Owned by the server, like the store. Thread rule: one reactor.
 #pragma once
 #include <map>
 #include <memory>
@@ -24,16 +24,20 @@
 
 namespace sp::upkeep {
 
+// The record of the set, or of the one that has its objects if the disk has missed splits.
+std::optional<store::SetRecord> record_covering(const map::Map& map, const store::Store& store,
+                                                SetId set);
+
 class TableRestorer {
  public:
-  TableRestorer(Context& context, DiskId disk, std::unique_ptr<store::Store> store);
+  TableRestorer(Context& context, DiskId disk, store::Store& store);
 
   // Only under a lease, and while the map knows this very disk.
   void tick();
   void answer(const wire::InspectCopy& request, const Exchange::Answer<wire::InspectCopy>& reply);
   // The disk can be closed, and opened as usual.
   bool is_done() const { return step_ == Step::restored && answers_open_ == 0; }
-  const Error& damage() const { return store_->damage()->error; }
+  bool is_idle() const { return step_ == Step::resting && answers_open_ == 0; }
   const std::string& obstacle() const { return obstacle_; }  // of the last attempt, for people
 
  private:
@@ -53,7 +57,6 @@ class TableRestorer {
   };
   using Handler = void (TableRestorer::*)(wire::InspectCopyReply);
 
-  std::optional<store::SetRecord> own_record(SetId set) const;
   Version complete_to(const store::SetRecord& record) const;
   void next_witness();
   void end_hearing();
@@ -68,7 +71,7 @@ class TableRestorer {
 
   Context& context_;
   DiskId disk_;
-  std::unique_ptr<store::Store> store_;
+  store::Store* store_;
   Step step_ = Step::resting;
   io::Instant next_;
   std::vector<Hearing> hearings_;  // the last one is at work

@@ -28,6 +28,7 @@ constexpr std::string_view more_of_drivers =
     "SnapshotExport SnapshotUnexport VolumeExport VolumeMoveToRemote SnapshotMoveToRemote KV "
     "iSCSIConfig";
 constexpr std::string_view some_of_admins =
+    "SpOutdatedAccept "
     "SpStateSave SpPurge SpSnapshotRedate DiskIgnore VolumeAbandonDisk LocationAdd RemoteBridgeAdd "
     "SpAudit SpAuditVerify SpSecretsSeal SpSecretKeys SpSecretKeyRecover SpPointRevert "
     "SpNodeAdd SpNodeRemove SpFeatureLevelRaise SpTokensList SpTokenCreate SpTokenUpdate "

@@ -139,6 +139,8 @@ inline std::vector<Command> storage_samples() {
           TrashVolume{1, 2, 3},
           RestoreVolume{1, "v"},
           AcceptLoss{1, 2, 3, true},
+          NoteOutdated{1, 2},
+          AcceptOutdated{1},
           RetargetSets{{{{1, 2}, {3, 4}, {4, 5}}}},
           ReassignBeside{{{1, {2}, {3}, {4}, true}}, {1, 5}},
           OfferDetach{{{1, {2}, {3}, {4}, true}}},

@@ -1,4 +1,5 @@
 // Data that is given up, because every disk that had it is gone.
+#include "cluster/map/outdated_disks.h"
 #include "world.h"
 
 using namespace sp;
@@ -121,4 +122,29 @@ TEST_CASE("of a copy that is kept only that one is complete") {
   CHECK_EQ(world.set().base, std::vector<DiskId>{keep});
   CHECK_FALSE(world.set().recovering.empty());
   CHECK_EQ(world.map().losses.at(world.set().id).kept, keep);
+}
+
+TEST_CASE("outdated copies are accepted only when no disk that is down may have a better one") {
+  World world;
+  world.done(RaiseFeatureLevel{level_of_outdated_disks});
+  const DiskSet before = world.set();
+  const auto start_of = [&](DiskId disk) { return world.map().server_of(disk)->start_id; };
+  world.refused(NoteOutdated{before.base[0], start_of(before.base[0])}, Code::stale, "is up");
+  for (const auto& [disk, row] : std::map(world.map().disks))
+    world.done(DiskFailed{disk, start_of(disk), "damaged"});
+  for (const DiskId disk : before.base) {
+    world.refused(AcceptOutdated{now}, Code::refused, "bring them back");
+    world.refused(NoteOutdated{disk, start_of(disk) + 1}, Code::stale, "earlier start");
+    world.done(NoteOutdated{disk, start_of(disk)});
+  }
+  world.done(AcceptOutdated{now});
+  const Loss& loss = world.map().losses.at(before.id);
+  CHECK_EQ(world.set().base, std::vector<DiskId>{loss.kept});
+  CHECK_EQ(loss.sources, before.base);
+  CHECK_EQ(loss.epoch, world.set().epoch);
+  CHECK_EQ(lost_objects(world.map(), before.id, 1), 0);
+  world.refused(AcceptOutdated{now}, Code::refused, "no data waits");
+  world.done(ForgetDisk{before.base[0]});
+  CHECK_EQ(world.set().base, std::vector<DiskId>{before.base[1]});
+  CHECK_EQ(world.map().losses.at(before.id).kept, before.base[1]);
 }

@@ -402,7 +402,7 @@ TEST_CASE("scrubbing mends columns, names what is lost, and finds parity that is
         disk::decode_superblock(Bytes(rig.media[id - 1].bytes).first(disk::superblock_bytes));
     disk->keeper = std::make_unique<StateKeeper>(rig.machine.host, rig.context.state_feed,
                                                  *disk->store, *superblock, std::nullopt);
-    disk->scrubber = std::make_shared<upkeep::Scrubber>(rig.context, *disk);
+    disk->scrubber = std::make_shared<upkeep::Scrubber>(rig.context, *disk, nullptr);
   }
   CHECK(rig.run(99, [&] { return rig.sum(&News::stripes_wrong) == 1; }));
   CHECK(rig.run(300, [&] { return rig.sum(&News::stripes_wrong) == 0; }));

@@ -329,4 +329,27 @@ TEST_CASE("a page that cannot be read ends a journal only where it is a part of 
   }
 }
 
+TEST_CASE("a copy of the state with a bad sector is found, and written again") {
+  for (const uint64_t page : {0, 1, 2}) {  // its head, its bytes, its journal
+    test::FakeMedium medium = medium_with_homes();
+    Kept kept(medium, 1);
+    kept.settle();
+    REQUIRE(kept.wait_for(kept.create()));
+    const auto is_intact = [&] {
+      std::optional<bool> verdict;
+      kept.keeper->verify([&](bool intact) { verdict = intact; });
+      kept.rig.machine().reactor.run_until([&] { return verdict.has_value(); });
+      return verdict.value();
+    };
+    CHECK(is_intact());
+    medium.settle();
+    medium.bytes[disk::state_home_offset(kept.keeper->superblock().layout, 1) + page * 4096 + 20] ^=
+        std::byte{1};
+    CHECK_FALSE(is_intact());
+    for (int i = 0; i < 3; ++i) kept.pass(std::chrono::seconds(1));
+    CHECK(is_intact());
+    CHECK_EQ(kept.checked_index(medium), kept.map.index);
+  }
+}
+
 }  // namespace sp::serve

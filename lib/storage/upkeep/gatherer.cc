@@ -1,0 +1,206 @@
+#include "storage/upkeep/gatherer.h"
+
+#include <algorithm>
+
+#include "cluster/map/striping.h"
+#include "platform/base/planted.h"
+#include "platform/base/probe.h"
+#include "storage/serve/copies.h"
+#include "storage/serve/repair.h"
+#include "storage/store/damage.h"
+
+namespace sp::upkeep {
+
+namespace {
+constexpr io::Duration gathering_pause = std::chrono::milliseconds(500);
+}  // namespace
+
+bool needs_gathering(const map::Map& map, const LocalDisk& disk, SetId set) {
+  const auto loss = map.losses.find(set);
+  if (loss == map.losses.end() || loss->second.sources.empty() || loss->second.kept != disk.id)
+    return false;
+  const auto record = disk.store->set_record(set);
+  return !record || record->recovering || record->epoch < loss->second.epoch;
+}
+
+Gatherer::Gatherer(Context& context, LocalDisk& disk, SetId set)
+    : context_(context),
+      disk_(disk.shared_from_this()),
+      set_(set),
+      span_(map::span_of(context.map(), set)),
+      epoch_(context.map().losses.at(set).epoch),
+      sources_(context.map().losses.at(set).sources),
+      next_(context.now()) {
+  std::erase_if(sources_, [&](DiskId source) { return !context.map().disks.contains(source); });
+  if (!SP_PLANTED_BUG(serve_accepts_one_outdated_copy)) unlisted_ = sources_;
+}
+
+bool Gatherer::is_over() const {
+  const auto is_forgotten = [this](DiskId disk) { return !context_.map().disks.contains(disk); };
+  return disk_->failed || std::ranges::any_of(sources_, is_forgotten) ||
+         !needs_gathering(context_.map(), *disk_, set_) ||
+         context_.map().losses.at(set_).epoch != epoch_ ||
+         map::span_of(context_.map(), set_) != span_;
+}
+
+void Gatherer::tick() {
+  if (context_.now() >= next_ && !std::exchange(is_working_, true)) go_on();
+}
+
+void Gatherer::rest(const std::string& why) {
+  is_working_ = false;
+  next_ = context_.now() + gathering_pause;
+  if (std::exchange(trouble_, why) != why)
+    context_.host.log.info("the newest blocks of a set cannot be collected yet",
+                           {{"group", set_.group}, {"set", set_.index}, {"why", why}});
+}
+
+void Gatherer::go_on() {
+  if (is_over() || !context_.serves(disk_->id)) return rest("its disk does not serve");
+  for (const DiskId source : sources_)
+    if (!context_.map().disk_serves(source))
+      return rest("disk " + std::to_string(source) + " is down");
+  if (!unlisted_.empty()) return list_objects();
+  if (!unasked_.empty()) return list_blocks();
+  if (!choices_.empty()) return try_offer();
+  if (objects_.empty()) return complete();
+  object_ = objects_.extract(objects_.begin()).value();
+  unasked_ = sources_;
+  list_blocks();
+}
+
+void Gatherer::list_objects() {
+  const auto listed = [this, is_member = is_in_row(*context_.row(set_), unlisted_.back())](
+                          const Result<wire::InspectCopyReply>& reply) {
+    if (!reply.ok()) return rest(reply.error().message());
+    // See map::sources_of.
+    if (const auto source = std::ranges::find(sources_, unlisted_.back());
+        source < std::ranges::find(sources_, disk_->id) &&
+        (reply->decided_to != store::complete_until_damage ||
+         SP_PLANTED_BUG(serve_gathers_from_base_only))) {
+      sources_.erase(source);
+      unlisted_.pop_back();
+      cursor_ = {};
+      return go_on();
+    }
+    if (span_.first != 0 && is_member && !reply->is_complete) return rest("it is being split");
+    for (const auto& [object, presence] : reply->objects)
+      if (!context_.map().is_deleted(object.volume) &&
+          set_at_span(set_, object.index, span_) == set_)
+        objects_.insert(object);
+    if (reply->objects.empty()) return list_undecided();
+    cursor_ = reply->objects.back().object;
+    go_on();
+  };
+  inspect(context_, unlisted_.back(), set_, wire::Inspection::objects, cursor_,
+          lifetime_.guard(listed));
+}
+
+// They may have been acknowledged. The activation decides those of our own disk.
+void Gatherer::list_undecided() {
+  const auto listed = [this](const Result<wire::InspectCopyReply>& reply) {
+    if (!reply.ok()) return rest(reply.error().message());
+    for (const wire::CopyRecord& write : reply->undecided) {
+      if (unlisted_.back() == disk_->id || write.discard || is_early(write.version)) continue;
+      objects_.insert(write.object);
+      newest_ = std::max(newest_, write.version);
+      for (uint16_t i = 0; i < write.block_count; ++i)
+        undecided_[write.object].push_back(
+            {unlisted_.back(), {static_cast<uint16_t>(write.first_block + i), write.version, 0}});
+    }
+    unlisted_.pop_back();
+    cursor_ = {};
+    go_on();
+  };
+  inspect(context_, unlisted_.back(), set_, wire::Inspection::summary, {}, lifetime_.guard(listed));
+}
+
+void Gatherer::list_blocks() {
+  const auto listed = [this](const Result<wire::InspectCopyReply>& reply) {
+    if (!reply.ok()) return rest(reply.error().message());
+    for (const wire::RecoverBlock& block : reply->blocks) {
+      newest_ = std::max(newest_, block.version);
+      choices_[block.block].offers.push_back({unasked_.back(), block});
+      if (unasked_.back() == disk_->id) choices_[block.block].own = block.version;
+    }
+    unasked_.pop_back();
+    if (unasked_.empty()) drop_agreed();
+    go_on();
+  };
+  inspect(context_, unasked_.back(), set_, wire::Inspection::blocks, object_,
+          lifetime_.guard(listed));
+}
+
+void Gatherer::drop_agreed() {
+  for (auto& [block, choice] : choices_) choice.lacking = sources_.size() - choice.offers.size();
+  if (const auto writes = undecided_.extract(object_))
+    for (const Offer& offer : writes.mapped()) choices_[offer.block.block].offers.push_back(offer);
+  for (auto& [block, choice] : choices_)
+    std::ranges::stable_sort(choice.offers, {}, [](const Offer& one) { return one.block.version; });
+  std::erase_if(choices_, [](const auto& row) {
+    return row.second.lacking < 2 && row.second.own == row.second.offers.back().block.version;
+  });
+}
+
+void Gatherer::try_offer() {
+  const Offer& offer = choices_.begin()->second.offers.back();
+  wire::FetchBlock request;
+  request.set = set_;
+  request.disk = offer.disk;
+  request.object = object_;
+  request.block = offer.block.block;
+  request.version = offer.block.version;
+  const auto fetched = [this](const Result<wire::FetchBlockReply>& reply, const Buffer& data) {
+    if (!reply.ok()) return rest(reply.error().message());
+    if (reply->ok && !data) return rest(reply->text);
+    Choice& choice = choices_.begin()->second;
+    const wire::RecoverBlock block = choice.offers.back().block;
+    if (reply->ok)
+      return block.version > choice.own
+                 ? apply(Fate::taken, {block.block, block.version, reply->crc}, data)
+                 : end_choice();
+    if (choice.offers.size() > 1) {
+      choice.offers.pop_back();
+      return go_on();
+    }
+    if (choice.own.is_zero()) return choice.lacking < 2 ? apply(Fate::lost, block) : end_choice();
+    if (choice.lacking < 2) return end_choice();
+    apply(Fate::removed, {block.block, choice.own, 0});
+  };
+  fetch_block(context_, context_.place(request.disk), request, lifetime_.guard(fetched));
+}
+
+void Gatherer::apply(Fate fate, const wire::RecoverBlock& block, const Buffer& data) {
+  if (is_over()) return go_on();
+  store::ObjectState state{object_, set_, block.version, {}};
+  // What is not listed is removed.
+  for (uint16_t number = 0; number < limits::blocks_per_object; ++number)
+    if (fate != Fate::removed || number != block.block)
+      state.blocks.push_back({number, block.version, block.crc});
+  disk_->store->apply_recovered(state, {&block.block, fate == Fate::taken ? 1U : 0U},
+                                {&block.block, fate == Fate::lost ? 1U : 0U}, data,
+                                lifetime_.guard([this](const Status& status) {
+                                  if (!status.ok()) return rest(status.error().message());
+                                  SP_PROBE(serve_block_gathered);
+                                  end_choice();
+                                }));
+}
+
+void Gatherer::end_choice() {
+  choices_.erase(choices_.begin());
+  go_on();
+}
+
+void Gatherer::complete() {
+  store::Store& store = *disk_->store;
+  store.decide(set_, newest_);
+  store.put_set({.set = set_,
+                 .epoch = context_.row(set_)->epoch,
+                 .complete_to = store.decided_to(set_),
+                 .span = span_},
+                lifetime_.guard([this](const Status& status) {
+                  if (!status.ok()) rest(status.error().message());
+                }));
+}
+
+}  // namespace sp::upkeep
