@@ -139,8 +139,9 @@ class Run {
 
   std::string drill() {
     if (knobs_[Knob::drill] == 0) return "";
-    const Status status =
-        Drill(cluster_, options_.seed, checked_advance()).execute(knobs_.number(Knob::drill));
+    const auto on_loss = [this](DiskId disk) { faults_.note_partial_loss(disk); };
+    const Status status = Drill(cluster_, options_.seed, checked_advance(), on_loss)
+                              .execute(knobs_.number(Knob::drill));
     if (!wrong_.empty()) return wrong_;
     return status.ok() ? heal_after("a drill") : "drill: " + status.error().message();
   }

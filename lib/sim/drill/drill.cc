@@ -13,10 +13,11 @@ constexpr DiskId drill_disk_first = 901;
 constexpr uint32_t drill_disks = 4, drill_slots = 4000, drill_objects = 8;
 }  // namespace
 
-Drill::Drill(Cluster& cluster, uint64_t seed, Advance advance)
+Drill::Drill(Cluster& cluster, uint64_t seed, Advance advance, std::function<void(DiskId)> on_loss)
     : cluster_(cluster),
       draws_(mix64(seed ^ 0xd2111U)),
       advance_(std::move(advance)),
+      on_loss_(std::move(on_loss)),
       caller_(cluster, "drill", advance_),
       writer_(cluster, 2, advance_) {}
 
@@ -25,7 +26,8 @@ Status Drill::execute(uint32_t number) {
       &Drill::stuck_node,        &Drill::slow_node,           &Drill::flapping_node,
       &Drill::lost_table_pages,  &Drill::forgetful_lone_copy, &Drill::dead_writer,
       &Drill::last_intact_block, &Drill::interrupted_rebuild, &Drill::smaller_spare,
-      &Drill::hybrid_template,   &Drill::unhealable_template};
+      &Drill::hybrid_template,   &Drill::unhealable_template, &Drill::lost_log_pages,
+      &Drill::bad_sectors};
   SP_CHECK(add_disks());
   cluster_.is_unattended = true;
   SP_CHECK((this->*drills.at(number - 1))());

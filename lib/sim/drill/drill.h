@@ -14,10 +14,13 @@ namespace sp::sim {
 
 class Drill {
  public:
-  Drill(Cluster& cluster, uint64_t seed, Advance advance);
+  // `on_loss` is told of a disk whose records of blocks the drill destroys.
+  Drill(Cluster& cluster, uint64_t seed, Advance advance, std::function<void(DiskId)> on_loss);
   Status execute(uint32_t number);  // the knob `drill`
 
  private:
+  enum class Metadata : uint8_t;
+
   // drill_sick.cc
   Status stuck_node(), slow_node(), flapping_node();
   Result<io::Duration> timed_write();
@@ -28,6 +31,15 @@ class Drill {
   Status write_tables_home();
   Result<uint64_t> offset_of(DiskId disk, uint64_t block);
   void start_servers_after(io::Duration delay);
+  // drill_metadata.cc
+  Status lost_log_pages(), bad_sectors(), damage_busy_logs();
+  Result<uint64_t> log_page_of_change(DiskId disk, uint64_t block, bool discards);
+  Result<std::vector<uint64_t>> pages_of_kind(DiskId disk, Metadata kind);
+  Status damage_round(Metadata kind, size_t disks);
+  void damage_sector(DiskId disk, uint64_t page_offset);
+  Status scrub();
+  uint64_t coded_blocks();
+  Status recover(bool may_accept);
   // drill_placement.cc
   Status interrupted_rebuild(), smaller_spare(), hybrid_template(), unhealable_template();
   Status read_from_each_copy();
@@ -59,6 +71,7 @@ class Drill {
   Cluster& cluster_;
   io::SeededRandom draws_;
   Advance advance_;
+  std::function<void(DiskId)> on_loss_;
   Caller caller_;
   Visitor writer_;
   std::vector<DiskId> disks_;  // the first one is not on the node of the writer

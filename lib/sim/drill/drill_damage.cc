@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "sim/drill/drill.h"
+#include "sim/drill/saved_pages.h"
 #include "storage/store/check.h"
 #include "storage/store/slot_table.h"
 
@@ -13,29 +14,6 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 namespace {
-
-// Pages of a medium, to be put back later.
-struct SavedPages {
-  std::string path;
-  uint64_t offset = 0;
-  std::vector<std::byte> bytes;
-
-  SavedPages(io::SimDisks& disks, std::string from, uint64_t first, uint64_t size)
-      : path(std::move(from)), offset(first), bytes(size) {
-    disks.peek(path, offset, bytes);
-  }
-  void put_back(io::SimDisks& disks) const {
-    for (uint64_t at = 0; at < bytes.size(); at += limits::block_bytes) {
-      const Bytes old = Bytes(bytes).subspan(at, limits::block_bytes);
-      if (!std::ranges::equal(old, SavedPages(disks, path, offset + at, old.size()).bytes))
-        disks.poke(path, offset + at, old);
-    }
-  }
-};
-
-disk::Layout layout_at(io::SimDisks& disks, const std::string& path) {
-  return disk::decode_superblock(SavedPages(disks, path, 0, disk::superblock_bytes).bytes)->layout;
-}
 
 // Both homes of a table page or bit page.
 void damage_page(io::SimDisks& disks, const std::string& path, uint64_t page,
@@ -53,6 +31,8 @@ void damage_page(io::SimDisks& disks, const std::string& path, uint64_t page,
 Result<uint64_t> Drill::offset_of(DiskId disk, uint64_t block) {
   const ObjectId object{map::layer_of(map(), map().find_volume("drill")->id),
                         static_cast<uint32_t>(block / limits::blocks_per_object)};
+  if (store_of(disk) == nullptr)
+    return Error(Code::not_found, fmt::format("disk {} is not open", disk));
   const auto location = store::locate(*store_of(disk), object, block % limits::blocks_per_object);
   if (!location) return Error(Code::not_found, fmt::format("disk {} lacks block {}", disk, block));
   return location->device_offset;

@@ -44,6 +44,7 @@ class ClusterFaults {
   bool some_block_is_bare() { return observe() && atlas_.some_block_is_bare(); }
   // Not all blocks that are mended are taken out of it at once.
   const Atlas& atlas() const { return atlas_; }
+  void note_partial_loss(DiskId disk) { atlas_.find_sound(disk); }  // caused by a drill
   // To be called often: a copy that leaves its set and is back between two calls is not seen to be
   // filled anew. What must not be said of nodes, versions and levels, or nothing.
   std::string check() {
