@@ -5,7 +5,6 @@
 #include "cluster/wire/block_messages.h"
 #include "cluster/wire/data_messages.h"
 #include "cluster/wire/direct_messages.h"
-#include "cluster/wire/drive_state_messages.h"
 #include "cluster/wire/frame.h"
 #include "cluster/wire/handshake.h"
 #include "cluster/wire/inspect_messages.h"

@@ -84,7 +84,9 @@
   X(ListStripesReply) \
   X(LookAt) \
   X(CheckColumn) \
-  X(CheckColumnReply)
+  X(CheckColumnReply) \
+  X(AskDriveState) \
+  X(DriveStateReply)
 
 #define SP_UNFUZZED_BODIES(X) \
   X(DetourOpen) \
