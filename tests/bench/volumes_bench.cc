@@ -71,6 +71,7 @@ struct Cluster {
   }
   client::StandaloneOptions client(NodeId node, uint8_t instance, std::string volume) const {
     client::StandaloneOptions options;
+    options.writer = client::Writer::host;
     options.key.bytes = take(cli::load_key(config));
     options.cluster = config.cluster_id;
     options.node = node;

@@ -67,7 +67,8 @@
   X(InspectCopy) \
   X(InspectCopyReply) \
   X(ConditionalWrite) \
-  X(PartialWrite)
+  X(PartialWrite) \
+  X(IncomingWrite)
 
 #define SP_STRIPE_FUZZ_BODIES(X) \
   X(AskAges) \

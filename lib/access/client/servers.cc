@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "access/client/volume.h"
+#include "cluster/wire/data_messages.h"
 #include "cluster/wire/garbled.h"
 #include "cluster/wire/handshake.h"
 #include "cluster/wire/networks.h"
@@ -134,8 +135,13 @@ void Servers::pump(Link& link) {
 }
 
 void Servers::send(Link& link, Waiting request) {
-  if (wire::protocol_of(request.message.type) > link.connection->protocol())
-    return refuse(link, std::move(request));
+  if (wire::Message& message = request.message;
+      wire::protocol_of(message.type) > link.connection->protocol()) {
+    if (message.type != wire::MessageType::incoming_write) return refuse(link, std::move(request));
+    // An older server has one mark for all writes.
+    message.type = wire::MessageType::write;
+    message.body = encode(wire::decode<wire::IncomingWrite>(message.body)->write);
+  }
   if (link.free_slots.empty()) {
     link.free_slots.push_back(static_cast<uint32_t>(link.slots.size()));
     link.slots.emplace_back();

@@ -330,7 +330,7 @@ void VolumeImpl::send(Piece& piece) {
     trace(piece, piece.attempts == 0 ? "sent" : "sent again",
           "set " + std::to_string(to.set.index) + " epoch " + std::to_string(to.epoch) +
               " server " + std::to_string(to.server->id.node));
-  if (options_.direct_writes && send_direct(piece, to)) return;
+  if (options_.direct_writes && options_.writer == Writer::host && send_direct(piece, to)) return;
   servers_->request(
       *to.server, options_.volume, make_request(piece, to),
       [weak = weak_from_this(), owners = owners_, id = piece.id](Result<wire::Message> message) {
@@ -358,6 +358,10 @@ wire::Message VolumeImpl::make_request(Piece& piece, const Route& route) {
   if (operation.parts != nullptr) {
     message.type = wire::MessageType::partial_write;
     message.body = encode(wire::PartialWrite{make_write(piece, route), *operation.parts});
+  } else if (options_.writer != Writer::host) {
+    message.type = wire::MessageType::incoming_write;
+    message.body =
+        encode(wire::IncomingWrite{make_write(piece, route), options_.writer == Writer::incoming});
   } else {
     message.type = wire::MessageType::write;
     message.body = encode(make_write(piece, route));

@@ -19,7 +19,10 @@ void VolumeImpl::wait_for_room(Piece& piece, const std::string& why) {
     piece.room_since = now;
     ++counters_.without_room;
   }
-  if (room_.is_over(piece.room_since, now)) return finish(piece, Error(Code::no_space, why));
+  if (room_.is_over(piece.room_since, now)) {
+    ++counters_.failed_for_room;
+    return finish(piece, Error(Code::no_space, why));
+  }
   SP_PROBE(client_write_waits_for_room);
   trace(piece, "has no room", why);
   ++counters_.retries;

@@ -286,6 +286,7 @@ Status ScaleCluster::attach(const std::string& name) {
   const size_t in_rack = (nodes.size() + shape.racks - 1) / shape.racks;
   const Node& node = nodes[clients.size() % in_rack * shape.racks];
   client::StandaloneOptions options;
+  options.writer = client::Writer::host;
   options.key = key_;
   options.cluster = scale_cluster_id;
   options.node = node.row.id;

@@ -10,6 +10,7 @@
 #include "cluster/wire/request_news.h"
 #include "platform/base/buffer.h"
 #include "platform/io/clock.h"
+#include "storage/serve/marks.h"
 
 namespace sp::serve {
 
@@ -42,6 +43,7 @@ struct ClientRequest {
   VolumeId compared_with = 0;            // by them: a snapshot, or 0
   bool verified = false;                 // content compared with its checksums
   bool is_promised = false;              // it waits under a guarantee (serve/guarantees.h)
+  Use use = Use::growth;                 // of a write, if it takes new blocks
   bool wants_grant = false;              // see serve/grants.h
   std::optional<uint64_t> replaced_crc;  // of a wire::ConditionalWrite
   std::shared_ptr<Patch> patch;          // of a wire::PartialWrite

@@ -9,6 +9,16 @@
 
 namespace sp::serve {
 
+namespace {
+
+wire::DiskFill fill_of(const LocalDisk& disk) {
+  const store::Space space = disk.store->space();
+  return {space.blocks_total, space.blocks_used, space.blocks_undecided, space.objects_total,
+          space.objects_used};
+}
+
+}  // namespace
+
 // Less than store::lazy_delay, after which a store writes down what was decided: else a write after
 // which nothing comes would cost one flush more.
 constexpr auto decided_delay = std::chrono::milliseconds(10);
@@ -86,10 +96,20 @@ Place Context::place(DiskId id) {
   return place;
 }
 
-uint64_t Context::kept_for_holes(DiskId id) const {
-  const auto row = map().disks.find(id);
-  if (row == map().disks.end()) return 0;
-  return serve::kept_for_holes(row->second.capacity_bytes / limits::block_bytes, other_servers);
+Space::Answer Context::room_on(DiskId id, Use use, uint32_t blocks) {
+  if (use == Use::incoming_beside_trash &&
+      (!facts.has_trash(map(), id) || SP_PLANTED_BUG(serve_incoming_empties_trash)))
+    use = Use::incoming;
+  if (use == Use::incoming && SP_PLANTED_BUG(serve_incoming_fills_disk)) use = Use::growth;
+  const Space::Wish wish{use, blocks, other_servers};
+  if (const LocalDisk* const local = place(id).local)
+    return Space::room_on_own(fill_of(*local), wish);
+  return space.room(id, wish, host.clock.recent());
+}
+
+void Context::tell_space(const LocalDisk& disk, wire::DiskFill& fill, uint64_t& blocks_free) const {
+  fill = fill_of(disk);
+  blocks_free = older_figure(fill, other_servers);
 }
 
 void Context::describe_set(wire::BeginEpoch& request) const {
@@ -100,10 +120,15 @@ void Context::describe_set(wire::BeginEpoch& request) const {
   request.keep = map::keeps_copy(loss->second, request.disk);
 }
 
-// The reply of an own disk has no figure. Taken as 0, it would call the disk full once it has
-// failed.
-void Context::note_space(DiskId id, const wire::BeginEpochReply& reply) {
-  if (place(id).server != self.service) space.told(id, reply.blocks_free, now());
+void Context::note_space(DiskId id, wire::DiskFill fill, uint64_t blocks_free) {
+  if (fill.blocks_total == 0) {
+    // The reply of an own disk has no figure. Taken as 0, it would call the disk full once it has
+    // failed.
+    const auto row = map().disks.find(id);
+    if (row == map().disks.end() || place(id).server == self.service) return;
+    fill.blocks_total = row->second.capacity_bytes / limits::block_bytes;
+  }
+  space.told(id, fill, blocks_free, host.clock.recent());
 }
 
 void Context::ask_space(DiskId id) {
@@ -115,7 +140,7 @@ void Context::ask_space(DiskId id) {
                   if (!message.ok()) return;
                   const auto reply =
                       wire::decode<wire::AskSpaceReply>(message->body, peers.protocol(server));
-                  if (reply && reply->ok) space.told(id, reply->blocks_free, now());
+                  if (reply && reply->ok) note_space(id, reply->fill, reply->blocks_free);
                 });
 }
 

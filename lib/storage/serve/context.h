@@ -148,10 +148,11 @@ struct Context {
   // Where the disk that the map means is. One of ours that only carries its id is not it.
   Place place(DiskId id);
   void ask_space(DiskId id);
-  void note_space(DiskId disk, const wire::BeginEpochReply& reply);
+  // For the replies that say how full a disk is.
+  void note_space(DiskId id, wire::DiskFill fill, uint64_t blocks_free);
+  void tell_space(const LocalDisk& disk, wire::DiskFill& fill, uint64_t& blocks_free) const;
   void describe_set(wire::BeginEpoch& request) const;  // its span, and an accepted loss
-  uint64_t kept_for_holes(DiskId id) const;            // of what its server has told
-  Room room_on(const LocalDisk& disk) const { return room_of(disk.store->space(), other_servers); }
+  Space::Answer room_on(DiskId id, Use use, uint32_t blocks);  // of any server
 };
 
 }  // namespace sp::serve

@@ -58,8 +58,8 @@ class Leadership {
   }
 
   // Ordering. The caller fills in a new write or note, and sends it in the same turn.
-  Space::Answer room_for(uint32_t blocks, DiskId& full, bool for_holes = false) const {
-    return primary_->room_for(blocks, full, for_holes);
+  Space::Answer room_for(uint32_t blocks, DiskId& full, Use use) const {
+    return primary_->room_for(blocks, full, use);
   }
   OrderedWrite& new_write(bool discard, ObjectId object, uint16_t first, uint16_t count) const {
     return primary_->new_write(discard, object, first, count);

@@ -89,6 +89,18 @@ const std::vector<map::Merge>& MapFacts::merges(const map::Map& map) {
   return merges_;
 }
 
+bool MapFacts::has_trash(const map::Map& map, DiskId disk) {
+  if (map.trash.empty()) return false;
+  if (std::exchange(trash_index_, map.index) != map.index) {
+    std::set<GroupId> groups;
+    for (const auto& [id, row] : map.trash) groups.insert(map.volumes.at(id).group);
+    with_trash_.clear();
+    for (const auto& [id, set] : map.sets)
+      if (groups.contains(id.group)) with_trash_.insert(set.acting.begin(), set.acting.end());
+  }
+  return with_trash_.contains(disk);
+}
+
 void MapFacts::map_changed(const map::Map& map, const std::vector<map::Change>& changes) {
   index_ = map.index;
   if (changes.empty()) {

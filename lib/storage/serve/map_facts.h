@@ -6,6 +6,7 @@
 // cache; here it finds all in one. Thread rule: one reactor.
 #pragma once
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "cluster/map/layer_index.h"
@@ -51,6 +52,8 @@ class MapFacts {
   // Of all ghosts and their children; 0: there are none.
   uint64_t ghosts_hash(const map::Map& map);
   const std::vector<map::Merge>& merges(const map::Map& map);  // as map::merges_of
+  // Whether the disk has a copy of a set in which an entry of the trash may have data.
+  bool has_trash(const map::Map& map, DiskId disk);
   // Who looks into a layer.
   using Above = map::LayerIndex::Above;
   Above above(VolumeId layer) const { return layers_.above(layer); }
@@ -72,6 +75,8 @@ class MapFacts {
   std::vector<map::Merge> merges_;
   uint64_t ghosts_hash_ = 0;
   bool ghosts_known_ = false;
+  std::set<DiskId> with_trash_;
+  uint64_t trash_index_ = 0;  // of the map that with_trash_ is of
 };
 
 }  // namespace sp::serve

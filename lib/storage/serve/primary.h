@@ -114,12 +114,15 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void merge_records();
   bool waits_for_state() const { return disk_.keeper && disk_.keeper->holds_back_epoch(begun_at_); }
   void ask_activation();
+  // primary_space.cc
+  bool admit_space(ClientRequest& request, const Stand& stand, uint32_t marks);
+  std::optional<Use> use_of(const ClientRequest& request, const Stand& stand);
+  Space::Answer room_for(uint32_t blocks, DiskId& disk, Use use);
   // primary_write.cc
   void admit_write(ClientRequest request);
   std::optional<uint64_t> newest_crc(ObjectId object, uint16_t block) const;
   bool discards_nothing(const wire::WriteRequest& request);
   bool is_held(VolumeId volume) const;
-  Space::Answer room_for(uint32_t blocks, DiskId& disk, bool for_holes = false);
   void begin_count(const Copy&, Write&), end_count(Write&, uint32_t copies = ~0u);
   void order(ClientRequest request, VolumeId layer);
   Write& new_write(bool discard, ObjectId object, uint16_t first, uint16_t count);

@@ -88,7 +88,7 @@ void Primary::begin_replied(size_t index, uint32_t round, Result<wire::BeginEpoc
   if (reply->ok) {
     copy.begin = Begin::agreed;
     copy.reply = std::move(*reply);
-    context_.note_space(copy.disk, copy.reply);
+    context_.note_space(copy.disk, copy.reply.fill, copy.reply.blocks_free);
     copy.trouble.clear();
     copy.told = copy.reply.decided_to;
   } else if (reply->epoch > epoch()) {

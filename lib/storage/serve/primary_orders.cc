@@ -33,8 +33,7 @@ void Primary::send_orders(Copy& copy, const Place& place, std::vector<wire::Orde
                            auto reply = wire::decode<wire::PrepareReply>(
                                message->body, context.peers.protocol(server));
                            if (!reply) return replied(Error(Code::damaged, "a malformed reply"));
-                           if (reply->ok)
-                             context.space.told(disk, reply->blocks_free, context.now());
+                           if (reply->ok) context.note_space(disk, reply->fill, reply->blocks_free);
                            replied(std::move(*reply));
                          });
 }

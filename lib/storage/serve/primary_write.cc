@@ -82,24 +82,7 @@ void Primary::admit_write(ClientRequest request) {
     if (!known.ok()) return reply(request, wire::DataStatus::damaged, known.error().message());
   }
   const uint32_t marks = (uncovered.any() ? 1 : 0) + (note && !note->parts.empty() ? 1 : 0);
-  if (!w.discard || marks > 0) {
-    DiskId disk = 0;
-    const Space::Answer room = room_for(w.discard ? marks : w.block_count, disk, w.discard);
-    if (room == Space::Answer::unknown) {
-      SP_PROBE(serve_write_waits_to_know_of_room);
-      return park(std::move(request));
-    }
-    if (room == Space::Answer::full) {
-      // The refusal is final, so no copy may still hold the write as early content.
-      if ((!request.early.is_zero() || is_ending_grant()) &&
-          !SP_PLANTED_BUG(direct_error_before_end))
-        return park(std::move(request));
-      SP_PROBE(serve_write_refused_for_full_copy);
-      return reply(request, wire::DataStatus::no_space,
-                   "disk " + std::to_string(disk) +
-                       " is full: delete volumes, add disks, or move disk sets to other disks");
-    }
-  }
+  if (!admit_space(request, stand, marks)) return;
   if (uncovered.any()) order_holes(top, uncovered);
   if (note) {
     // In this order no step shows what lies under the newest content.
@@ -158,27 +141,6 @@ bool Primary::is_held(VolumeId volume) const {
   const map::Map& map = context_.map();
   return !SP_PLANTED_BUG(serve_holds_first_of_group) ||
          map.cuts.at(map.lineages.at(volume).cut).volumes.front() == volume;
-}
-
-// Whether every copy has room for so many more blocks; else which disk has not, or has to be asked.
-Space::Answer Primary::room_for(uint32_t blocks, DiskId& disk, bool for_holes) {
-  if (SP_PLANTED_BUG(serve_orders_without_room)) return Space::Answer::enough;
-  for (const Copy& copy : copies_) {
-    if (!copy.counted) continue;
-    disk = copy.disk;
-    if (const LocalDisk* const local = context_.place(copy.disk).local) {
-      const Room room = context_.room_on(*local);
-      if ((for_holes ? room.for_holes : room.free) < blocks) return Space::Answer::full;
-      continue;
-    }
-    const uint64_t kept = for_holes ? 0 : context_.kept_for_holes(copy.disk);
-    const Space::Answer room =
-        context_.space.room(copy.disk, blocks, kept, context_.host.clock.recent());
-    if (room == Space::Answer::enough) continue;
-    if (room == Space::Answer::unknown) context_.ask_space(copy.disk);
-    return room;
-  }
-  return Space::Answer::enough;
 }
 
 // From when it is ordered: it may have to wait until it can be sent.
@@ -466,8 +428,7 @@ void Primary::send(Copy& copy, const Place& place, Write& write) {
         }
         auto reply =
             wire::decode<wire::PrepareReply>(message->body, context.peers.protocol(server));
-        if (reply && reply->ok)
-          context.space.told(disk, reply->blocks_free, context.host.clock.recent());
+        if (reply && reply->ok) context.note_space(disk, reply->fill, reply->blocks_free);
         if (!self) return;
         if (!reply || reply->version != version)
           return self->prepared(sent, version, Error(Code::damaged, "a malformed reply"));

@@ -5,6 +5,22 @@
 
 namespace sp::server {
 
+namespace {
+
+bool fits_early(serve::Context& context, const LocalDisk& disk, const wire::WriteRequest& write,
+                VolumeId layer) {
+  const auto fits = [&](serve::Use use) {
+    return context.room_on(disk.id, use, write.block_count) == serve::Space::Answer::enough;
+  };
+  if (fits(serve::Use::growth)) return true;
+  store::BlockSet present;
+  disk.store->add_present({layer, write.object.index}, write.first_block, write.block_count,
+                          present);
+  return present.count() == write.block_count && fits(serve::Use::overwrite);
+}
+
+}  // namespace
+
 // Early content takes no turn in Admission: the client also needs the answer of the primary, where
 // the write waits for its turn. A refusal is no error. The primary then sends the content itself.
 void ServerImpl::take_early(const Links::Peer& from, const wire::DirectWrite& request,
@@ -29,13 +45,14 @@ void ServerImpl::take_early(const Links::Peer& from, const wire::DirectWrite& re
   const uint64_t start_id = context_.facts.start_of(context_.map(), write.attachment.client);
   if (start_id != 0 && start_id != from.identity.start_id)
     return reply(wire::DataStatus::not_ready);
-  if (context_.room_on(*disk).free < write.block_count) return reply(wire::DataStatus::no_space);
   const Bytes data = message.data ? message.data.bytes() : Bytes();
   if (!serve::check_content(false, write.first_block, write.block_count, write.crcs, data)
            .empty()) {
     context_.links.note_garbled(link);
     return reply(wire::DataStatus::garbled);
   }
+  if (!fits_early(context_, *disk, write, volume.stand.layer))
+    return reply(wire::DataStatus::no_space);
   disk->replica(host_, write.set).take_early(request, message.data, reply);
 }
 

@@ -177,6 +177,12 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
       request.early = body->early;
       request.wants_grant = body->early.is_zero();
     }
+  } else if (message.type == MessageType::incoming_write) {
+    request.kind = ClientRequest::Kind::write;
+    if (auto body = wire::decode<wire::IncomingWrite>(message.body)) {
+      request.write = std::move(body->write), good = true;
+      request.use = body->spares_trash ? serve::Use::incoming_beside_trash : serve::Use::incoming;
+    }
   } else if (message.type == MessageType::ask_blocks || message.type == MessageType::ask_objects) {
     request.kind = message.type == MessageType::ask_blocks ? ClientRequest::Kind::ask_blocks
                                                            : ClientRequest::Kind::ask_objects;
@@ -254,7 +260,7 @@ void ServerImpl::prepare(uint64_t link, const wire::Message& message) {
   disk->replica(host_, body->record.set)
       .prepare(*body, message.data, verified,
                [this, disk, link, request = message.request](wire::PrepareReply reply) {
-                 reply.blocks_free = context_.room_on(*disk).for_each;
+                 context_.tell_space(*disk, reply.fill, reply.blocks_free);
                  answer(link, request, MessageType::prepare_reply, reply);
                });
 }
@@ -291,7 +297,7 @@ void ServerImpl::handle_copy(const Links::Peer& from, wire::Message message) {
           MessageType::prepare_reply, [&](LocalDisk& disk, const wire::OrderList& body) {
             disk.replica(host_, body.set)
                 .order(body, [this, &disk, link, request](wire::PrepareReply reply) {
-                  reply.blocks_free = context_.room_on(disk).for_each;
+                  context_.tell_space(disk, reply.fill, reply.blocks_free);
                   answer(link, request, MessageType::prepare_reply, reply);
                 });
           });
@@ -302,7 +308,7 @@ void ServerImpl::handle_copy(const Links::Peer& from, wire::Message message) {
               return refuse_other_disk(link, request, disk);
             begin_epoch_at(host_, disk, body,
                            [this, &disk, link, request](wire::BeginEpochReply reply) {
-                             reply.blocks_free = context_.room_on(disk).for_each;
+                             context_.tell_space(disk, reply.fill, reply.blocks_free);
                              answer(link, request, MessageType::begin_epoch_reply, reply);
                            });
           });
@@ -349,7 +355,7 @@ void ServerImpl::handle_copy(const Links::Peer& from, wire::Message message) {
           MessageType::ask_space_reply, [&](LocalDisk& disk, const wire::AskSpace&) {
             wire::AskSpaceReply reply;
             reply.ok = true;
-            reply.blocks_free = context_.room_on(disk).for_each;
+            context_.tell_space(disk, reply.fill, reply.blocks_free);
             answer(link, request, MessageType::ask_space_reply, reply);
           });
     default:

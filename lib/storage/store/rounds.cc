@@ -328,8 +328,11 @@ StoreImpl::Taken StoreImpl::take_write(Operation& operation, uint32_t pages_limi
   if (blocks > 0) {
     const uint32_t growth = State::growth_of(record, object);
     const bool ordered = is_complete_copy(record.set);
-    // A refusal restarts the recovery of a copy, which may have filled the disk beyond that share.
-    if (!ordered && ((growth > 0 && !has_room(growth, limits::fill_percent_critical)) ||
+    // A refusal restarts the recovery of a copy. Overwrites go on when a disk is full, and they are
+    // growth on a copy that lacks their blocks. So they may go as far as the recovery itself.
+    const uint32_t percent =
+        SP_PLANTED_BUG(store_joiner_refuses_overwrites) ? 95 : share_for_recovery_percent;
+    if (!ordered && ((growth > 0 && !has_room(growth, percent)) ||
                      take_one(SP_BUGGIFY(store_seems_full_for_writes, host_), writes_to_refuse_))) {
       SP_PROBE(store_refuses_growth);
       operation.outcome =
@@ -416,7 +419,8 @@ StoreImpl::Taken StoreImpl::take_recover(Operation& operation, uint32_t pages_li
         return object == nullptr || object->slot(entry.block) == no_slot;
       }));
   if (growth > 0 &&
-      (!has_room(growth, share_for_recovery_percent) ||
+      (!has_room(growth,
+                 SP_PLANTED_BUG(store_recovery_takes_all) ? 100 : share_for_recovery_percent) ||
        take_one(SP_BUGGIFY(store_seems_full_for_recovery, host_), recoveries_to_refuse_))) {
     SP_PROBE(store_refuses_recovery);
     operation.outcome = Error(Code::no_space,

@@ -449,7 +449,8 @@ Space StoreImpl::space() const {
           state_.objects_filled(),
           state_.object_count() - state_.objects_filled(),
           log_pages_ * log_payload_bytes,
-          state_.tombstone_bytes()};
+          state_.tombstone_bytes(),
+          state_.blocks_undecided() + blocks_queued_};
 }
 
 Stats StoreImpl::stats() const {

@@ -59,7 +59,7 @@ bool Joiner::is_urgent() const {
   return acting < primary_.min_copies() || (acting == 1 && lacks_copies());
 }
 
-// A full disk stops the writes of all its sets. That is worth it only for an urgent copy, or for a
+// A full disk stops the growth of all its sets. That is worth it only for an urgent copy, or for a
 // missing one whose primary is as full.
 uint64_t Joiner::blocks_used_max() const {
   const Context& context = primary_.context();
@@ -67,10 +67,11 @@ uint64_t Joiner::blocks_used_max() const {
   const auto disk = context.map().disks.find(disk_);
   if (is_urgent() ||
       (lacks_copies() &&
-       own.blocks_used >= rebuild_mark(own.blocks_total, context.other_servers)) ||
+       own.blocks_used >= serve::Marks(own.blocks_total, context.other_servers).of_rebuilds()) ||
       disk == context.map().disks.end() || SP_PLANTED_BUG(serve_recovery_fills_disk))
     return 0;
-  return rebuild_mark(disk->second.capacity_bytes / limits::block_bytes, context.other_servers);
+  return serve::Marks(disk->second.capacity_bytes / limits::block_bytes, context.other_servers)
+      .of_rebuilds();
 }
 
 // The set has all its copies without this one, and the rate of moves holds for it.
@@ -315,14 +316,6 @@ void Joiner::tell_lost() {
   fail("it has lost what it acknowledged");
 }
 
-// For clients. Only the server of another disk says in its reply how much room there is.
-bool Joiner::is_full(const wire::BeginEpochReply& reply) const {
-  Context& context = primary_.context();
-  const LocalDisk* const local = context.place(disk_).local;
-  return local != nullptr ? context.room_on(*local).free == 0
-                          : reply.blocks_free <= context.kept_for_holes(disk_);
-}
-
 void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   if (!reply.ok()) return fail(reply.error().message());
   if (!reply->ok) {
@@ -343,13 +336,14 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
     // A set with all its copies needs the check too: they may all stem from one damaged block.
     return reply->complete_to.is_zero() && !must_clear_ ? take_lost(0) : check_source(true);
   }
+  primary_.context().note_space(disk_, reply->fill, reply->blocks_free);
+  const bool is_full = primary_.context().room_on(disk_, Use::growth, 1) == Space::Answer::full;
   // Never two in a row, however long the wait for a place was.
   const bool has_failed = pause_ != io::Duration::zero() && !is_freeing_;
-  is_freeing_ = has_failed && !cleared && (is_full(*reply) || refused_) &&
-                primary_.context().now() >= frees_next_;
+  is_freeing_ =
+      has_failed && !cleared && (is_full || refused_) && primary_.context().now() >= frees_next_;
   Copy* const copy = gets_live_writes() ? primary_.add_copy(disk_) : nullptr;
   if (copy == nullptr && gets_live_writes()) return fail("too many copies of the set");
-  primary_.context().note_space(disk_, *reply);
   cleared_ = cleared;
   after_ = compares_all_ ? Version() : reply->complete_to;
   step_ = Step::sending;

@@ -93,7 +93,6 @@ class Joiner {
   void ask_begin(bool clear);
   bool has_lost(const wire::BeginEpochReply& reply) const;
   void tell_lost();
-  bool is_full(const wire::BeginEpochReply& reply) const;
   void began(Result<wire::BeginEpochReply> reply, bool cleared);
   void take_lost(uint32_t first_slot);
   void send_more();

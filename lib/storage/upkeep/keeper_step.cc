@@ -18,7 +18,8 @@ namespace {
 bool would_stop_writes(const Context& context, const Seat& seat) {
   const map::Band& band = context.map().bands.at(seat.column.band);
   const store::Space space = seat.disk.store->space();
-  return space.blocks_used >= rebuild_mark(space.blocks_total, context.other_servers) &&
+  return space.blocks_used >=
+             serve::Marks(space.blocks_total, context.other_servers).of_rebuilds() &&
          band.columns[seat.column.position] != seat.disk.id &&
          map::columns_serving(context.map(), band) > seat.k();
 }

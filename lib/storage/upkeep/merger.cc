@@ -205,7 +205,7 @@ bool Merger::move_holes(ObjectId upper, const BlockSet& content) {
   if (uncovered.any()) {
     DiskId disk = 0;
     if (orders_.room() == 0) return false;
-    if (primary_.room_for(1, disk, true) != Space::Answer::enough) return true;
+    if (primary_.room_for(1, disk, Use::hole) != Space::Answer::enough) return true;
     primary_.order_holes(lower, uncovered);
     ordered_to_ = primary_.last_version();
     moved_ = true;
@@ -216,7 +216,8 @@ bool Merger::move_holes(ObjectId upper, const BlockSet& content) {
 bool Merger::move_content(ObjectId upper, const BlockSet& content) {
   if (pieces_.empty() && primary_.context().merging >= sets_merging_max) return false;
   DiskId disk = 0;
-  const bool has_room = primary_.room_for(blocks_moved_max, disk) == Space::Answer::enough;
+  const bool has_room =
+      primary_.room_for(blocks_moved_max, disk, Use::growth) == Space::Answer::enough;
   const uint32_t most = has_room ? blocks_moved_max : blocks_in_reserve_max;
   // One by one when the last pass came to nothing: a block that no copy has whole keeps none back.
   const uint32_t longest = resting_.count(at_.from) == 0 ? most : 1;
@@ -263,15 +264,11 @@ void Merger::read(size_t number) {
 }
 
 // Coded blocks become three copies until they are coded again. Clients need the last space more.
-// Other servers do not tell how full their disks are, only what may be sent: there the margin is
-// small, as that of a thaw.
 Space::Answer Merger::spare_room_for(uint32_t blocks) {
   const store::Space own = orders_.disk().store->space();
   if ((own.blocks_used + blocks) * 100 > own.blocks_total * (100 - spare_percent))
     return Space::Answer::full;
-  const uint64_t margin =
-      std::min<uint64_t>(own.blocks_total / 256, limits::space_under_way_blocks / 2);
-  return orders_.room_for(static_cast<uint32_t>(blocks + margin));
+  return orders_.room_for(blocks);
 }
 
 // Plain blocks give their space back at once, so they may borrow from the reserve for discards.
@@ -290,9 +287,9 @@ Space::Answer Merger::room_for_pieces() {
       return spare;
   }
   DiskId disk = 0;
-  const Space::Answer room = primary_.room_for(blocks, disk);
+  const Space::Answer room = primary_.room_for(blocks, disk, Use::growth);
   if (room != Space::Answer::full || !is_plain || blocks > blocks_in_reserve_max) return room;
-  return primary_.room_for(2 * blocks, disk, true);  // as much again stays for discards
+  return primary_.room_for(2 * blocks, disk, Use::hole);  // as much again stays for discards
 }
 
 void Merger::write_below() {

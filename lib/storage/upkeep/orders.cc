@@ -34,12 +34,12 @@ size_t Orders::room() const {
 
 Space::Answer Orders::room_for(uint32_t blocks) const {
   DiskId disk = 0;
-  return primary_.room_for(blocks, disk);
+  return primary_.room_for(blocks, disk, Use::incoming);
 }
 
 Space::Answer Orders::room_for_note() const {
   DiskId disk = 0;
-  return room() == 0 ? Space::Answer::unknown : primary_.room_for(1, disk, true);
+  return room() == 0 ? Space::Answer::unknown : primary_.room_for(1, disk, Use::hole);
 }
 
 Space::Answer Orders::uncode(ObjectId object, const BlockSet& blocks) {

@@ -34,7 +34,7 @@ class Orders {
 
   size_t room() const;         // records that may be ordered now
   size_t room_of_set() const;  // by what is bounded otherwise
-  Space::Answer room_for(uint32_t blocks) const;
+  Space::Answer room_for(uint32_t blocks) const;  // that leaves the last space to clients
   Space::Answer room_for_note() const;
 
   // Before a discard of these blocks: they leave the note, if it has any of them. Needs ready()

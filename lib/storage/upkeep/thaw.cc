@@ -125,9 +125,7 @@ void Thaw::read(Work& work, const BlockSet& blocks) {
 // could have named it anew, and nothing is lent meanwhile.
 Thaw::Next Thaw::write(Work& work) {
   // Copies take more room than stripes, so this stops before clients have to.
-  const uint64_t left = std::min<uint64_t>(set_.disk().store->space().blocks_total / 256,
-                                           limits::space_under_way_blocks / 2);
-  const Space::Answer room = set_.room_for(static_cast<uint32_t>(work.read.count() + left));
+  const Space::Answer room = set_.room_for(static_cast<uint32_t>(work.read.count()));
   if (room != Space::Answer::unknown) lacks_room_ = room == Space::Answer::full;
   if (room == Space::Answer::full) return clear(work);
   if (room == Space::Answer::unknown || set_.room() == 0) return Next::wait;

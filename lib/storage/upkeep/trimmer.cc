@@ -143,7 +143,7 @@ bool Trimmer::find_lost() {
   const store::Space space = orders_.disk().store->space();
   DiskId disk = 0;
   if (space.objects_used > space.objects_total / 2 ||
-      primary_.room_for(objects_looked_at, disk) == Space::Answer::full)
+      primary_.room_for(objects_looked_at, disk, Use::growth) == Space::Answer::full)
     return false;
   const map::Striping striping = map::striping_of(map, row);
   auto index = begins ? static_cast<uint32_t>(end_ / limits::blocks_per_object) : cursor_.index + 1;
@@ -184,7 +184,7 @@ Trimmer::Step Trimmer::trim(uint32_t index) {
   if (uncovered.none()) return Step::done;
   found_ = true;
   DiskId disk = 0;
-  if (primary_.room_for(1, disk, true) != Space::Answer::enough) return Step::failed;
+  if (primary_.room_for(1, disk, Use::hole) != Space::Answer::enough) return Step::failed;
   if (orders_.room() == 0) return Step::later;
   primary_.order_holes(top, uncovered);
   ordered_to_ = primary_.last_version();

@@ -106,6 +106,7 @@ Result<std::shared_ptr<void>> start_run(cli::Daemon& daemon, const cli::Config& 
   standalone.force = options.force;
   standalone.timeout = options.timeout;
   const bool reads_only = options.load.reads_percent == 100;
+  standalone.writer = client::Writer::host;  // it measures what hosts get
   standalone.rights = reads_only ? map::Rights::read_only : map::Rights::read_write;
   return std::shared_ptr<void>(
       std::make_shared<Run>(daemon, std::move(standalone), options.load, output));

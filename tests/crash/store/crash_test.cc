@@ -229,11 +229,11 @@ Scene full_disk(bool capped) {
   prepare_scene(scene, [&scene](StoreRig& rig, Runner& runner) {
     REQUIRE(runner.run(Verb::write_two));
     REQUIRE(runner.run(Verb::decide_both));
-    // 123 slots are for users; 4 are used.
+    // 126 slots may be filled; 4 are used.
     const uint64_t n = scene.world.next++;
-    REQUIRE(rig.write(other_object, 200, 119, version_of(n), n, other_set).ok());
+    REQUIRE(rig.write(other_object, 200, 122, version_of(n), n, other_set).ok());
     Model model = scene.world.now();
-    model.sets[1].prepare(version_of(n), {other_object, 200, 119, n});
+    model.sets[1].prepare(version_of(n), {other_object, 200, 122, n});
     scene.world.acknowledged(model);
     REQUIRE(runner.run(Verb::decide_both));
     CHECK(rig.write(other_object, 1, 1, version_of(n + 1), n + 1, other_set).error().code() ==

@@ -75,6 +75,24 @@ TEST_CASE("a full copy is named to the client, not put out of its set") {
   }
 }
 
+TEST_CASE("a volume fills a disk to 95 %, and can then be overwritten again and again") {
+  for (const DiskId disk : {DiskId{1}, DiskId{2}}) {
+    CAPTURE(disk);
+    ClusterOptions options = small(disk);
+    options.small_disk_bytes = 80u << 20;
+    FullRig rig(std::move(options));
+    uint64_t end = rig.fill().second;
+    while (rig.write(end, 1).ok()) ++end;
+    const auto space = [&] { return rig.servers[disk - 1].server->store(disk)->space(); };
+    CHECK_EQ(space().blocks_used * 100 / space().blocks_total, 95);
+    for (uint64_t i = 0; i < 12; ++i)
+      REQUIRE(rig.write_many(i % 4 * write_blocks, 1000 * i + 1).ok());
+    CHECK_FALSE(rig.write_many(end - 1, 1).ok());  // only its first block has space
+    CHECK_EQ(rig.sum(&serve::Counters::evictions), 0);
+    rig.same_copies();
+  }
+}
+
 // Writes that may wait for room, and are looked at while they do.
 struct Waiting {
   struct Write {
@@ -124,6 +142,7 @@ TEST_CASE("writes that find a disk full wait, and go on when something was disca
   CHECK_EQ(rig.clients[0].volume->counters().without_room, 20);
   CHECK_NE(rig.clients[0].volume->waits_for().find("waits for room"), std::string::npos);
   // Nothing else waits with them.
+  for (uint64_t i = 0; i < 20; ++i) REQUIRE(rig.write(100 + i, 70'000 + i).ok());
   CHECK_EQ(*rig.read(7), 8);
   for (uint64_t i = 0; i < 20; ++i) REQUIRE(rig.discard(i, 1).ok());
   CHECK_FALSE(waiting.writes.back().done);
@@ -179,6 +198,7 @@ TEST_CASE("a disk with as many objects as it may have is full, and nothing waits
   CHECK_LT(object, 4096);
   CHECK(rig.settled());
   CHECK_EQ(rig.sum(&serve::Counters::evictions), 0);
+  REQUIRE(rig.write(limits::blocks_per_object, 5).ok());
   // Reads and discards go on; what frees objects is that volumes are deleted.
   CHECK_EQ(*rig.read(0), 10);
   REQUIRE(rig.discard(0, limits::blocks_per_object).ok());

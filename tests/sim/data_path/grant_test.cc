@@ -197,14 +197,28 @@ TEST_CASE("grant: a write fails for lack of space only when no copy holds it any
   DirectRig rig(options);
   for (uint64_t at = 0; rig.write(at, 1, 1).ok();) ++at;
   rig.world.run_for(milliseconds(100));
+  rig.write_directly(7);  // an overwrite
+  rig.world.run_for(milliseconds(100));
   rig.hide_orders_from({DirectRig::second, DirectRig::third});
-  const DirectRig::Request& request = rig.begin_write(2);
+  const DirectRig::Request& request = rig.begin_write(2, 0, 2);  // the second block is new
   REQUIRE_EQ(rig.early_on(DirectRig::second), 1);
   CHECK_FALSE(request.outcome.has_value());
   rig.world.net().heal();
   REQUIRE(rig.world.run_until([&] { return request.outcome.has_value(); }, seconds(10)));
   CHECK(request.outcome->error().code() == Code::no_space);
   CHECK_EQ(rig.early_on(DirectRig::second), 0);
+}
+
+TEST_CASE("grant: a full copy takes direct overwrites") {
+  ClusterOptions options = DirectRig::direct();
+  options.disk_bytes = options.volume_bytes = 128u << 20;
+  options.small_disk = 2;
+  options.small_disk_bytes = 40u << 20;
+  DirectRig rig(options);
+  for (uint64_t at = 0; rig.write(at, 1, 1).ok();) ++at;
+  rig.get_grant();
+  rig.write_directly(7);
+  CHECK_EQ(rig.content(DirectRig::block), 7);
 }
 
 TEST_CASE_FIXTURE(DirectRig, "grant: content of an earlier epoch is refused") {

@@ -143,6 +143,8 @@ inline void add_of_clients(std::vector<Sample>& to) {
       ConditionalWrite{{{1, 2}, 3, {4, 5}, 6, 1, {8, 9}, 10, 11, false, 12, {13}}, 14});
   add(to, T::partial_write,
       PartialWrite{{{1, 2}, 3, {4, 5}, 6, 1, {8, 9}, 10, 11, false, 12, {13}}, {{{14, 15}}, true}});
+  add(to, T::incoming_write,
+      IncomingWrite{{{1, 2}, 3, {4, 5}, 6, 1, {8, 9}, 10, 11, false, 12, {13}}, true});
 }
 
 inline void add_of_copies(std::vector<Sample>& to) {
@@ -152,10 +154,20 @@ inline void add_of_copies(std::vector<Sample>& to) {
   const RecoverBlock block{9, Version(1, 2), 5};
   add(to, T::begin_epoch, BeginEpoch{{1, 2}, 3, 4, 5, 6, true, false, 7, true, {2, 4}});
   add(to, T::begin_epoch_reply,
-      BeginEpochReply{
-          true, false, true, 2, Version(3, 4), Version(5, 6), {record}, {operation}, 7, "text"});
+      BeginEpochReply{true,
+                      false,
+                      true,
+                      2,
+                      Version(3, 4),
+                      Version(5, 6),
+                      {record},
+                      {operation},
+                      7,
+                      "text",
+                      {8, 9, 10, 11, 12}});
   add(to, T::prepare, Prepare{1, 2, record, Version(3, 4), {5, 6}});
-  add(to, T::prepare_reply, PrepareReply{false, {1, 2}, 3, Version(4, 5), true, 6, "text"});
+  add(to, T::prepare_reply,
+      PrepareReply{false, {1, 2}, 3, Version(4, 5), true, 6, "text", {7, 8, 9, 10, 11}});
   add(to, T::decided, Decided{{1, 2}, 3, 4, Version(5, 6), Version(7, 8), 9});
   add(to, T::fetch_undecided, FetchUndecided{{1, 2}, 3, 4, Version(5, 6)});
   add(to, T::fetch_undecided_reply, FetchUndecidedReply{true, {2, 3}, "text"});
@@ -168,7 +180,7 @@ inline void add_of_copies(std::vector<Sample>& to) {
   add(to, T::fetch_block, FetchBlock{{1, 2}, 3, 4, {5, 6}, 7, Version(8, 9)});
   add(to, T::fetch_block_reply, FetchBlockReply{false, true, 77, "text"});
   add(to, T::ask_space, AskSpace{3});
-  add(to, T::ask_space_reply, AskSpaceReply{true, 2});
+  add(to, T::ask_space_reply, AskSpaceReply{true, 2, {3, 4, 5, 6, 7}});
 }
 
 inline void add_of_stripes(std::vector<Sample>& to) {

@@ -151,7 +151,7 @@ TEST_CASE(
     rig.store->decide(set, Version(1, n));
   }
   CHECK(status.error().code() == Code::no_space);
-  CHECK(rig.store->stats().blocks_used == 190);
+  CHECK(rig.store->stats().blocks_used == 194);
   for (int i = 0; i < 100; i++, n++) {
     REQUIRE(rig.write(object, static_cast<uint16_t>(1 + i), 1, Version(1, n), n).ok());
     rig.store->decide(set, Version(1, n));
@@ -173,17 +173,17 @@ TEST_CASE("a complete copy takes what was ordered, also when the disk is full fo
   StoreRig rig(medium);
   REQUIRE(rig.open().ok());
   REQUIRE(rig.put_set({set, 1, true, {}}).ok());
-  REQUIRE(rig.write(object, 0, 190, Version(1, 1), 1).ok());
+  REQUIRE(rig.write(object, 0, 194, Version(1, 1), 1).ok());
   CHECK(rig.write(object, 300, 1, Version(1, 2), 2).error().code() == Code::no_space);
   REQUIRE(rig.put_set({set, 1, false, {}}).ok());
-  REQUIRE(rig.write(object, 300, 10, Version(1, 2), 2).ok());
+  REQUIRE(rig.write(object, 300, 6, Version(1, 2), 2).ok());
   CHECK(rig.write(object, 400, 1, Version(1, 3), 3).error().code() == Code::no_space);
   rig.store->decide(set, Version(1, 3));
   CHECK(rig.read(object, 300).holds(2));
   CHECK(rig.store->space().blocks_used == 200);
 }
 
-TEST_CASE("a recovering copy above the share of users takes overwrites, and no new blocks") {
+TEST_CASE("a recovering copy above its share takes overwrites, and no new blocks") {
   FakeMedium medium = StoreRig::formatted(small_layout(128, 200));
   StoreRig rig(medium);
   REQUIRE(rig.open().ok());
@@ -193,6 +193,15 @@ TEST_CASE("a recovering copy above the share of users takes overwrites, and no n
   REQUIRE(rig.put_set({set, 2, true, Version(1, 1)}).ok());
   CHECK(rig.write(object, 7, 1, Version(2, 1), 2).ok());
   CHECK_FALSE(rig.write(object, 300, 1, Version(2, 2), 3).ok());
+}
+
+TEST_CASE("a recovering copy on a full disk takes overwrites of blocks that it still lacks") {
+  FakeMedium medium = StoreRig::formatted(small_layout(128, 200));
+  StoreRig rig(medium);
+  REQUIRE(rig.open().ok());
+  REQUIRE(rig.put_set({set, 1, true, {}}).ok());
+  REQUIRE(rig.write(object, 0, 190, Version(1, 1), 1).ok());
+  CHECK(rig.write(object, 300, 4, Version(1, 2), 2).ok());
 }
 
 TEST_CASE("a discard does not pass the primary's own record that found no room") {
