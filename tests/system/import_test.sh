@@ -165,5 +165,24 @@ volume=acme-a gives raw as_tenant from ova.vmdk vmdk
 
 echo "a full cluster"
 head -c 300M <(yes) >large
-refused 1 'No space' from large raw
+trash() { sp-volume deleted --json | jq -r "$1"; }
+sp-tenant update acme --max-size 1G >/dev/null
+volume=acme-large refused 1 'up to 300 MiB.*full for incoming data' as_tenant from large raw
+[ "$(trash 'map(.storedSize) | add')" -lt $((20 << 20)) ] || fail "a failed import fills the trash"
+refused 1 'need at least 300 MiB' import large
+capacity=$(sp-status --json | jq .space.capacity)
+head -c $((capacity * 90 / 100 / 4096 * 4096)) large >most
+echo "an import empties no trash, but goes past an entry that would stay"
+for id in $(trash '.[].globalId'); do sp-volume delete "~$id" --yes --now >/dev/null; done
+volume=old import raw >/dev/null
+sp-volume delete old --yes >/dev/null
+refused 1 'the trash is not emptied' import - <most
+sp-volume delete old --yes --now >/dev/null # fails if it has left the trash
+sp-volume create empty --size 1G --template demo >/dev/null
+sp-volume delete empty --yes >/dev/null
+import most >/dev/null
+echo "a stream that does not fit leaves nothing"
+sp-snap create new@a >/dev/null
+receive() { sp-snap receive again@a --template demo < <(sp-snap send new@a); }
+stays=new refused 1 'what had arrived was deleted' receive
 echo "import_test: passed"

@@ -149,19 +149,6 @@ struct SpStatus {
   void fields(Schema& v) { v.allow_unknown(); }
 };
 
-struct IncomingSpace {  // for work that brings data in
-  uint64_t free_bytes = 0;
-  bool grows = false;                     // coding frees space meanwhile, so more may fit
-  bool is_past_trash = false;             // the work need not stop for what is in the trash now
-  uint64_t free_without_trash_bytes = 0;  // at least
-  void fields(Schema& v) {
-    v("free", free_bytes);
-    v("freeWithoutTrash", free_without_trash_bytes);
-    v("grows", grows);
-    v("pastTrash", is_past_trash);
-  }
-};
-
 struct TemplateSpace {
   struct Stored {
     int64_t capacity_bytes = 0, free_bytes = 0;
@@ -172,11 +159,9 @@ struct TemplateSpace {
   };
   std::string name{};
   Stored stored{};
-  std::optional<IncomingSpace> incoming{};
   void fields(Schema& v) {
     v("name", name);
     v("stored", stored);
-    v("incoming", incoming);
   }
 };
 

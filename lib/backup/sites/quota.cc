@@ -129,7 +129,10 @@ Task<Status> Quota::count_bytes() {
   std::erase_if(dropped_, [this](VolumeId id) { return home_.row(id) == nullptr; });
   SP_AWAIT(const auto templates, home_.client().call(api::VolumeTemplatesStatus()));
   for (const api::TemplateSpace& row : templates) {
-    const int64_t left = row.stored.free_bytes - row.stored.capacity_bytes / 10;
+    // Other sites never fill a disk as far as sp-status warns of.
+    constexpr int64_t all = limits::fill_percent_critical,
+                      theirs = limits::fill_percent_beside_trash;
+    const int64_t left = row.stored.free_bytes - row.stored.capacity_bytes / all * (all - theirs);
     free_bytes_[row.name] = static_cast<uint64_t>(std::max<int64_t>(left, 0));
   }
   if (site_.room_bytes != 0) {

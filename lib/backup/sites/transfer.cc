@@ -128,11 +128,15 @@ Task<Result<uint64_t>> fetch_snapshots(Caller& caller, std::vector<care::Row> ro
   options.tags[api::site_tag::fetched] = "1";
   std::vector<Naming> all;
   uint64_t bytes = 0;
+  std::vector<std::string> begun;
   for (const care::Row& row : rows) {
-    const std::string identity(row.tag(api::site_tag::origin));
-    SP_AWAIT(const Landed landed, fetch_snapshot(caller, identity, options.template_name));
-    bytes += landed.content_bytes;
-    all.push_back({landed, options.name, options.tags});
+    begun.emplace_back(row.tag(api::site_tag::origin));
+    SP_AWAIT_VALUE(const auto landed, fetch_snapshot(caller, begun.back(), options.template_name));
+    if (!landed.ok() && landed.error().code() == Code::no_space)
+      SP_AWAIT_DONE(drop_landings(caller.home(), caller.site().name, begun));
+    SP_CO_CHECK(landed);
+    bytes += landed->content_bytes;
+    all.push_back({*landed, options.name, options.tags});
   }
   if (!all.empty()) SP_AWAIT_CHECK(give_names(caller.home(), caller.site().name, std::move(all)));
   co_return bytes;

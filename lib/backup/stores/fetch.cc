@@ -8,6 +8,7 @@
 #include "api/template_tag.h"
 #include "backup/sites/arrival.h"
 #include "backup/stream/catalogue.h"
+#include "backup/stream/fit.h"
 #include "cluster/map/loss_rules.h"
 
 namespace sp::stores {
@@ -100,6 +101,24 @@ Task<Status> create_landing(sites::Home& home, const Chain& chain, const std::st
       home.change(std::move(create)));
 }
 
+// Counts only the first link that is still to come, because later ones may replace its blocks. The
+// part at which an earlier fetch ended may be here already.
+uint64_t least_bytes_of(const Chain& chain, ReplayStart start) {
+  if (start.offset == limits::volume_bytes_max)
+    start = {start.link + 1, 0};
+  else if (start.link > 0)
+    return 0;
+  if (start.link == chain.size()) return 0;
+  uint64_t end = UINT64_MAX, begin = 0, bytes = 0;
+  for (size_t link = start.link + 1; link < chain.size(); ++link)
+    end = std::min(end, chain[link].size_bytes);
+  for (const PartName& part : chain[start.link].parts) {
+    if ((start.offset == 0 || begin > start.offset) && part.end <= end) bytes += part.size_bytes;
+    begin = part.end;
+  }
+  return replicate::least_content_of(bytes);
+}
+
 Task<Result<VolumeId>> fetch_volume(sites::Home& home, const StoredPoint* point, Chain& chain,
                                     FetchOptions& options) {
   const std::string &identity = chain.back().identity, &id = point->name.id;
@@ -113,7 +132,10 @@ Task<Result<VolumeId>> fetch_volume(sites::Home& home, const StoredPoint* point,
   const Error taken(Code::transient, fmt::format("another command fetches {}", chain.back().name));
   if (landing == nullptr) co_return taken;
   const VolumeId volume = landing->id;
-  SP_AWAIT(const auto attached, home.attach(volume, map::Rights::read_write));
+  const auto before = progress_of(home, landing, chain, id);
+  if (!before) co_return taken;
+  SP_AWAIT(const auto attached,
+           sites::attach_if_fits(home, volume, least_bytes_of(chain, *before)));
   // Read only now, because the attachment has stopped any other fetch.
   const auto start = progress_of(home, home.row(volume), chain, id);
   if (!start) co_return taken;
@@ -121,7 +143,7 @@ Task<Result<VolumeId>> fetch_volume(sites::Home& home, const StoredPoint* point,
   SP_AWAIT_VALUE(const Status written, replay(home.host().reactor, *point->index, chain, *start,
                                               target, options.progress));
   SP_AWAIT_DONE(io::next_turn(home.host().reactor));  // not inside what is destroyed here
-  SP_CO_CHECK(written);
+  SP_CO_CHECK(replicate::with_space_needed(written, chain.back().size_bytes));
   co_return volume;
 }
 
@@ -161,6 +183,7 @@ Task<Status> fetch_point(sites::Home& home, Catalogue& catalogue, const StoredPo
   }
   const care::Estate stored = catalogue.estate({});
   std::vector<sites::Naming> all;
+  std::vector<std::string> begun;
   for (Chain& chain : chains) {
     const map::Volume* const copy = fetched_copy(home, chain.back(), options.store);
     if (is_intact(home, copy)) continue;
@@ -168,8 +191,16 @@ Task<Status> fetch_point(sites::Home& home, Catalogue& catalogue, const StoredPo
       co_return Error(Code::exists, fmt::format("{} may have lost data since it was fetched: "
                                                 "delete that snapshot, and fetch again",
                                                 copy->name));
-    SP_AWAIT(const VolumeId volume, fetch_volume(home, point, chain, options));
-    all.push_back(naming_of(stored, chain.back(), volume));
+    begun.push_back(chain.back().identity);
+    SP_AWAIT_VALUE(const Result<VolumeId> volume, fetch_volume(home, point, chain, options));
+    if (!volume.ok() && volume.error().code() == Code::no_space) {
+      SP_AWAIT_DONE(sites::drop_landings(home, options.store, begun));
+      co_return Error(volume.error())
+          .with(fmt::format("fetch {}, volume {} of {}", chain.back().name, begun.size(),
+                            chains.size()));
+    }
+    SP_CO_CHECK(volume);
+    all.push_back(naming_of(stored, chain.back(), *volume));
   }
   if (!all.empty()) SP_AWAIT_CHECK(sites::give_names(home, options.store, std::move(all)));
   // A command may have ended between taking the snapshots and deleting their volumes.

@@ -75,7 +75,9 @@ std::shared_ptr<client::Volume> MoverLink::open(VolumeId id) {
       client::Volume::open(host_, *member_, servers_,
                            {.volume = id,
                             .generation = row.generation,
-                            .read_only = row.rights == map::Rights::read_only});
+                            .read_only = row.rights == map::Rights::read_only,
+                            // The Forecast of each move sees to the trash.
+                            .writer = client::Writer::incoming_past_trash});
   volume->detaching();
   volumes_.emplace_back(id, volume);
   return volume;

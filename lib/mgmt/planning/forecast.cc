@@ -12,6 +12,7 @@
 #include "cluster/map/group_placement.h"
 #include "cluster/map/heal_rules.h"
 #include "cluster/map/split_rules.h"
+#include "mgmt/planning/trash_room.h"
 #include "platform/base/units.h"
 
 namespace sp::mgmt {
@@ -369,6 +370,26 @@ Status Forecast::judge(const Shift& shift, bool is_relief) {
   return {};
 }
 
+// Moves of volumes bring data in, so they must not make the cluster empty its trash.
+Status Forecast::judge_incoming(const Shift& shift) {
+  SP_CHECK(judge(shift, false));
+  if (highest_percent_ < limits::fill_percent_beside_trash) return {};
+  for (const DiskId id : disks_with_trash(map_, usage_)) {
+    const auto disk = disks_.find(id);
+    const uint64_t more = amount_at(shift.comes, id);
+    if (disk == disks_.end() || more == 0) continue;
+    const uint64_t then = used_on(disk->second) + under_way(id) + more;
+    const uint64_t limit = capacity_of(disk->second) / 100 * limits::fill_percent_beside_trash;
+    if (then > limit)
+      return Error(Code::refused,
+                   fmt::format("disk {} would be {} % full, which is {} too much; the limit is {} "
+                               "% until you empty the trash",
+                               id, then * 100 / capacity_of(disk->second),
+                               format_size(then - limit), limits::fill_percent_beside_trash));
+  }
+  return {};
+}
+
 Forecast::ByDisk Forecast::objects_under_way() const {
   ByDisk objects, bytes;
   for (const auto& [id, set] : map_.sets) {
@@ -419,14 +440,14 @@ Status Forecast::check_undoing(GroupId group) {
 Status Forecast::check_move(VolumeId volume, VolumeId parent, GroupId group) {
   const auto row = map_.volumes.find(volume);
   if (row == map_.volumes.end()) return {};
-  return judge({.comes = spread(group, content_of(row->second, parent))}, false);
+  return judge_incoming({.comes = spread(group, content_of(row->second, parent))});
 }
 
 Status Forecast::check_addition(const std::map<GroupId, uint64_t>& bytes) {
   Shift shift;
   for (const auto& [group, count] : bytes)
     for (const auto& [disk, part] : spread(group, count)) shift.comes[disk] += part;
-  return judge(shift, false);
+  return judge_incoming(shift);
 }
 
 Result<uint64_t> Forecast::allowance(const map::Move& move) {
@@ -434,7 +455,7 @@ Result<uint64_t> Forecast::allowance(const map::Move& move) {
   if (copy == map_.volumes.end()) return UINT64_MAX;
   add_moves(move.copy);
   const GroupId group = copy->second.group;
-  const Status fits = judge({.comes = spread(group, left_of(move))}, false);
+  const Status fits = judge_incoming({.comes = spread(group, left_of(move))});
   if (fits.ok()) return UINT64_MAX;
   const uint64_t room = room_of_group(map_, group, disks_, [](DiskId) { return 0; });
   // Two moves may run at a time.

@@ -1,6 +1,7 @@
 #include "mgmt/planning/room.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "platform/base/limits.h"
 
@@ -8,16 +9,14 @@ namespace sp::mgmt {
 
 namespace {
 
-Room room_on(const map::Disk& disk, const DiskUsage& usage) {
+Room room_on(const map::Disk& disk, const DiskUsage& usage, uint64_t percent) {
   Room room;
-  room.capacity = disk.capacity_bytes / 100 * limits::fill_percent_critical;
+  room.capacity = disk.capacity_bytes / 100 * percent;
   const auto report = usage.find(disk.id);
   if (report == usage.end()) return {room.capacity, room.capacity};
   const member::DiskReport& now = report->second;
   room.free = room.capacity - std::min(room.capacity, now.blocks_used * limits::block_bytes);
-  if (now.objects_used * 100 >= now.objects_total * limits::fill_percent_critical &&
-      now.objects_total > 0)
-    room.free = 0;
+  if (now.objects_used * 100 >= now.objects_total * percent && now.objects_total > 0) room.free = 0;
   return room;
 }
 
@@ -26,17 +25,9 @@ uint64_t spread(uint64_t bytes, uint64_t sets, uint64_t copies) {
   return bytes / copies * sets + bytes % copies * sets / copies;
 }
 
-}  // namespace
-
-DiskUsage disk_usage(const std::vector<member::ServiceReport>& reports) {
-  DiskUsage usage;
-  for (const auto& service : reports)
-    for (const auto& disk : service.report.disks) usage[disk.disk] = disk;
-  return usage;
-}
-
-Room room_for(const map::Map& map, const map::Template& row, std::string_view placement_group,
-              const DiskUsage& usage) {
+// `percent_of`: how far a disk may be filled.
+Room room_below(const map::Map& map, const map::Template& row, std::string_view placement_group,
+                const DiskUsage& usage, const std::function<uint64_t(DiskId)>& percent_of) {
   std::map<DiskId, uint64_t> copies;  // of how many sets a disk holds one
   uint64_t sets = 0;
   for (auto at = map.sets.lower_bound({row.group, 0});
@@ -53,7 +44,7 @@ Room room_for(const map::Map& map, const map::Template& row, std::string_view pl
     if (!placement_group.empty() &&
         (group == map.placement_groups.end() || !group->second.disks.contains(id)))
       continue;
-    const Room room = room_on(disk->second, usage);
+    const Room room = room_on(disk->second, usage, percent_of(id));
     least.capacity = std::min(least.capacity, spread(room.capacity, sets, count));
     least.free = std::min(least.free, spread(room.free, sets, count));
   }
@@ -62,6 +53,30 @@ Room room_for(const map::Map& map, const map::Template& row, std::string_view pl
     return bytes / limits::block_bytes * limits::block_bytes;
   };
   return {whole(least.capacity), whole(least.free)};
+}
+
+}  // namespace
+
+DiskUsage disk_usage(const std::vector<member::ServiceReport>& reports) {
+  DiskUsage usage;
+  for (const auto& service : reports)
+    for (const auto& disk : service.report.disks) usage[disk.disk] = disk;
+  return usage;
+}
+
+Room room_for(const map::Map& map, const map::Template& row, std::string_view placement_group,
+              const DiskUsage& usage) {
+  return room_below(map, row, placement_group, usage,
+                    [](DiskId) { return limits::fill_percent_critical; });
+}
+
+uint64_t room_for_incoming(const map::Map& map, const map::Template& row, const DiskUsage& usage,
+                           const std::set<DiskId>& with_trash) {
+  const auto percent_of = [&with_trash](DiskId disk) {
+    return with_trash.contains(disk) ? limits::fill_percent_beside_trash
+                                     : limits::fill_percent_incoming;
+  };
+  return room_below(map, row, "", usage, percent_of).free;
 }
 
 }  // namespace sp::mgmt

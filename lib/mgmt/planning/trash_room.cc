@@ -96,6 +96,22 @@ std::set<VolumeId> negligible_trash(const map::Map& map, Shortages shortages, co
   return negligible;
 }
 
+std::set<DiskId> disks_with_trash(const map::Map& map, const Usage* usage) {
+  if (map.trash.empty()) return {};
+  if (usage != nullptr && !usage->missing.empty()) usage = nullptr;
+  Shortages all;
+  for (const auto& [id, disk] : map.disks)
+    all[id].negligible_bytes = static_cast<double>(disk.capacity_bytes) * negligible_part_of_disk;
+  const std::set<VolumeId> spared = negligible_trash(map, std::move(all), usage);
+  std::set<GroupId> groups;
+  for (const auto& [id, row] : map.trash)
+    if (!spared.contains(id)) groups.insert(map.volumes.at(id).group);
+  std::set<DiskId> disks;
+  for (const GroupId group : groups)
+    for (const auto& [disk, share] : disk_shares_of(map, group)) disks.insert(disk);
+  return disks;
+}
+
 EarlyDeletion early_deletion_of(const map::Map& map, VolumeId entry, int64_t now_ms) {
   const std::string id = "~" + global_id(map, entry);
   const std::string& name = map.trash.at(entry).name;

@@ -73,8 +73,8 @@ void find_full(const std::map<DiskId, Filling>& filling, Findings& findings) {
     if (full)
       findings.critical(FindingCode::disk_full,
                         which + " and take" + (one ? "s" : "") +
-                            " no writes: they wait until volumes or snapshots are deleted, or "
-                            "disks added");
+                            " no writes that need more space: they wait until volumes or snapshots "
+                            "are deleted, or disks added");
     else
       findings.warn(FindingCode::disk_full, which);
   }

@@ -69,7 +69,7 @@ export const commands = (...texts) => h('.commands', h('span.dim', 'As a command
 export const badge = (tone, text) => h('span.badge', { class: tone }, text);
 
 export const bar = (percent, tone) => h('span.bar', { class: tone, fill: percent, 'aria-hidden': 'true' });
-export const fillTone = percent => percent >= 93 ? 'critical' : percent >= 85 ? 'warning' : '';
+export const fillTone = percent => percent >= 95 ? 'critical' : percent >= 85 ? 'warning' : '';
 
 export const card = (id, title, aside, ...content) =>
   h('section.card', { id, 'aria-labelledby': `${id}-title` },

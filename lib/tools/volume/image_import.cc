@@ -10,6 +10,7 @@
 #include "platform/io/linux/real_host.h"
 #include "tools/cli/exit_code.h"
 #include "tools/volume/import_volume.h"
+#include "tools/volume/source_size_linux.h"
 #include "tools/volume/volume_work.h"
 
 namespace sp::replicate {
@@ -70,10 +71,15 @@ Status Importer::open(cli::Daemon& daemon, HeadReader::Headed headed) {
   const uint64_t image_bytes = v.image_size.value_or(opened.size_bytes);
   const uint64_t known = volume.size_for(image_bytes);
   SP_CHECK(volume.make(known == 0 ? size_step : known));
+  const auto least_bytes = [this, &daemon](uint64_t free_bytes) {
+    return least_bytes_of_image(daemon.host().reactor, v.file, free_bytes);
+  };
   const WorkOptions options{.volume = volume.local_id(),
                             .rights = map::Rights::read_write,
                             .program = "sp-volume import",
-                            .size_bytes = image_bytes};
+                            .size_bytes = image_bytes,
+                            .fit = fit_check(remote, volume.name(), least_bytes),
+                            .is_scratch = true};
   SP_TRY(work, VolumeWork::start(
                    daemon, remote, options, [this](client::Standalone& to) { begin(to); },
                    [this] { return importing ? importing->position() : 0; }));

@@ -13,6 +13,7 @@ class ImportVolume {
   uint64_t size_for(uint64_t image_bytes) const;  // whole blocks, and at least --size
   // Replaces the volume of a killed import. Code::invalid, Code::exists: the name cannot be used.
   Status make(uint64_t size_bytes);
+  const std::string& name() const { return name_; }          // until finish()
   const std::string& local_id() const { return local_id_; }  // "~ID", to attach it
   // Gives the volume its size and name, or removes it. Prints the result; returns the exit code.
   int finish(uint64_t image_bytes);

@@ -16,6 +16,7 @@ class LandingVolume {
   // How far an earlier stream has filled it. Code::exists when the snapshot is there already.
   Result<uint64_t> land(const Head& head);
   Status mark(const Token& token);
+  Status remove() { return remote_.remove_leftover(id_); }
   int print_mark();  // the exit code
   Status become_snapshot(const Head& head);
 

@@ -43,7 +43,7 @@ class SourceCopy {
         server_(host),
         poll_(host.reactor) {}
   ~SourceCopy();
-  Status start(cli::Daemon& daemon, const cli::Remote& remote, const ImportVolume& volume);
+  Status start(cli::Daemon& daemon, cli::Remote& remote, const ImportVolume& volume);
 
  private:
   enum class Step { copy, compare, measure };
@@ -78,14 +78,16 @@ SourceCopy::~SourceCopy() {
   rmdir(directory_.c_str());
 }
 
-Status SourceCopy::start(cli::Daemon& daemon, const cli::Remote& remote,
-                         const ImportVolume& volume) {
+Status SourceCopy::start(cli::Daemon& daemon, cli::Remote& remote, const ImportVolume& volume) {
   SP_TRY(directory_, create_socket_directory());
   SP_CHECK(server_.listen({socket_path()}));
   const WorkOptions options{.volume = volume.local_id(),
                             .rights = map::Rights::read_write,
                             .program = "sp-volume import",
-                            .progress_line = [this] { return progress_line(); }};
+                            .size_bytes = size_bytes_,
+                            .progress_line = [this] { return progress_line(); },
+                            .fit = fit_check(remote, volume.name()),
+                            .is_scratch = true};
   SP_TRY(work_, VolumeWork::start(
                     daemon, remote, options, [this](client::Standalone& to) { begin(to); },
                     [] { return uint64_t{0}; }));
@@ -134,6 +136,12 @@ void SourceCopy::step_failed(const Error& error) {
   constexpr int images_differ = 1;  // the exit code of 'qemu-img compare'
   if (step_ == Step::compare && qemu_->exit_code() == images_differ)
     return fail(source_has_changed());
+  if (volume_->counters().failed_for_room > 0)
+    return fail(Error(
+        Code::no_space,
+        fmt::format("volume {} was not created, because a disk is full for incoming data: delete "
+                    "volumes, snapshots or entries of the trash with --now, or add disks",
+                    values_.name)));
   fail(Error(
       error.code(),
       fmt::format("{}\nvolume {} was not created, because the {} failed: check the source "

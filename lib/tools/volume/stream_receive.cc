@@ -8,6 +8,7 @@
 #include "platform/io/linux/real_host.h"
 #include "tools/cli/exit_code.h"
 #include "tools/volume/landing_volume.h"
+#include "tools/volume/source_size_linux.h"
 #include "tools/volume/volume_work.h"
 
 namespace sp::replicate {
@@ -31,7 +32,7 @@ struct Arriving {
 
   cli::Remote& remote;
   LandingVolume volume;
-  bool landed = false;
+  bool landed = false, lacked_space = false;
   Head head;
   uint64_t complete_to = 0;  // by an earlier stream; in the end also by this one
   std::unique_ptr<StreamReader> reader;
@@ -55,6 +56,7 @@ Result<std::shared_ptr<void>> Arriving::start(cli::Daemon& daemon) {
 // What needs the reactor goes before that does.
 void Arriving::end() {
   complete_to = token().offset;
+  lacked_space = work && work->lacked_space();
   receiving.reset();
   marking.reset();
   work.reset();
@@ -67,10 +69,15 @@ void Arriving::land(cli::Daemon& daemon) {
   if (!there.ok()) return daemon.finish(there.error());
   complete_to = *there;
   landed = true;
+  // What an earlier stream has brought needs no more space.
+  const auto least_bytes = [this](uint64_t) -> Task<uint64_t> {
+    return complete_to == 0 ? least_bytes_of_input() : 0;
+  };
   const WorkOptions options{.volume = volume.name(),
                             .rights = map::Rights::read_write,
                             .program = "sp-snap receive",
-                            .size_bytes = head.size_bytes};
+                            .size_bytes = head.size_bytes,
+                            .fit = fit_check(remote, volume.name(), least_bytes)};
   auto started = VolumeWork::start(
       daemon, remote, options, [this](client::Standalone& attached) { receive(attached); },
       [this] { return reader->decoder().position(); });
@@ -110,6 +117,14 @@ int receive(cli::Remote& remote, const StreamValues& v) {
       return code;
     }
     code = remote.failed(taken.error());
+  }
+  if (arriving.lacked_space) {
+    const Status removed = arriving.volume.remove();
+    if (removed.ok()) {
+      fmt::print(stderr, "sp-snap: what had arrived was deleted, to free its space\n");
+      return code;
+    }
+    remote.failed(removed.error());
   }
   const Token token = arriving.token();
   if (const Status marked = arriving.volume.mark(token); !marked.ok())

@@ -23,6 +23,14 @@ bool lists_on_terminal(const WorkOptions& options) {
 }
 }  // namespace
 
+// Nothing else goes on in the process before the volume is attached, so the calls may wait.
+FitCheck fit_check(cli::Remote& remote, const std::string& volume, LeastBytes least_bytes) {
+  const auto ask = [&remote, volume]() -> Task<Result<api::SpIncomingSpace::Answer>> {
+    return remote.call(api::SpIncomingSpace{volume});
+  };
+  return {ask, std::move(least_bytes)};
+}
+
 VolumeWork::VolumeWork(cli::Daemon& daemon, WorkOptions options, std::function<uint64_t()> position,
                        std::chrono::milliseconds patience)
     : daemon_(daemon),
@@ -48,20 +56,33 @@ Result<std::unique_ptr<VolumeWork>> VolumeWork::start(cli::Daemon& daemon,
   std::unique_ptr<VolumeWork> work(
       new VolumeWork(daemon, std::move(options), std::move(position), remote.patience()));
   VolumeWork* const raw = work.get();
-  raw->attempt_ = client::Standalone::attach(
-      daemon.host(), std::move(standalone),
-      [raw, begin = std::make_shared<Begin>(std::move(begin))](
-          Result<std::unique_ptr<client::Standalone>> attached) {
-        if (!attached.ok()) return raw->end(std::move(attached).error());
-        raw->attached_ = std::move(attached).value();
-        raw->attached_->on_fenced([raw] {
-          raw->end(Error(Code::closed, fmt::format("'{}' was taken away", raw->options_.volume)));
-        });
-        if (cli::progress_wanted() && !lists_on_terminal(raw->options_)) raw->show(0);
-        raw->watch();
-        (*begin)(*raw->attached_);
-      });
+  if (!raw->options_.fit.ask) {
+    raw->attach(std::move(standalone), std::move(begin));
+    return work;
+  }
+  raw->checking_.add(check_fit(daemon.host().reactor, raw->options_.fit),
+                     [raw, standalone, begin](const Result<client::Writer>& writer) mutable {
+                       if (!writer.ok()) return raw->end(writer.error());
+                       standalone.writer = *writer;
+                       raw->attach(std::move(standalone), std::move(begin));
+                     });
   return work;
+}
+
+void VolumeWork::attach(client::StandaloneOptions standalone, Begin begin) {
+  attempt_ = client::Standalone::attach(
+      host(), std::move(standalone),
+      [this, begin = std::make_shared<Begin>(std::move(begin))](
+          Result<std::unique_ptr<client::Standalone>> attached) {
+        if (!attached.ok()) return end(std::move(attached).error());
+        attached_ = std::move(attached).value();
+        attached_->on_fenced([this] {
+          end(Error(Code::closed, fmt::format("'{}' was taken away", options_.volume)));
+        });
+        if (cli::progress_wanted() && !lists_on_terminal(options_)) show(0);
+        watch();
+        (*begin)(*attached_);
+      });
 }
 
 void VolumeWork::show(uint64_t before) {
@@ -106,8 +127,18 @@ void VolumeWork::end(Status outcome) {
   watch_.cancel();
   if (progress_.armed()) cli::clear_progress();
   progress_.cancel();
+  lacked_space_ = !outcome.ok() && outcome.error().code() == Code::no_space;
+  if (attached_ && options_.fit.ask)
+    outcome = with_space_needed(std::move(outcome), options_.size_bytes);
   outcome_ = std::move(outcome);
   if (!attached_) return daemon_.finish(std::move(outcome_));
+  if (!lacked_space_ || !options_.is_scratch) return give_back();
+  progress_.arm(patience_, [this] { daemon_.finish(std::move(outcome_)); });
+  client::Volume& volume = attached_->volume();
+  volume.discard(0, volume.size_bytes(), [this](const Status&) { give_back(); });
+}
+
+void VolumeWork::give_back() {
   // Whatever comes of that: the attachment goes with the process, and what was done is done.
   progress_.arm(give_back_max, [this] { daemon_.finish(std::move(outcome_)); });
   attached_->detach([this](const Status&) { daemon_.finish(std::move(outcome_)); });

@@ -8,6 +8,8 @@
 #include <string>
 
 #include "access/client/standalone.h"
+#include "backup/stream/fit.h"
+#include "platform/io/waits.h"
 #include "tools/cli/daemon.h"
 #include "tools/cli/remote.h"
 
@@ -19,7 +21,12 @@ struct WorkOptions {
   std::string program;                           // shown as who has it
   uint64_t size_bytes = 0;                       // of all there is to do; 0: nobody knows
   std::function<std::string()> progress_line{};  // if set, it replaces the count of bytes
+  FitCheck fit{};                                // of work that brings data in
+  // If the data do not fit, they are discarded: some tokens can delete only into the trash.
+  bool is_scratch = false;
 };
+
+FitCheck fit_check(cli::Remote& remote, const std::string& volume, LeastBytes least_bytes = {});
 
 class VolumeWork {
  public:
@@ -31,13 +38,16 @@ class VolumeWork {
                                                    std::function<uint64_t()> position);
   // The work is over. Only the first call counts.
   void end(Status outcome);
+  bool lacked_space() const { return lacked_space_; }  // that has ended it
   io::Host& host() { return daemon_.host(); }
 
  private:
   VolumeWork(cli::Daemon& daemon, WorkOptions options, std::function<uint64_t()> position,
              std::chrono::milliseconds patience);
+  void attach(client::StandaloneOptions standalone, Begin begin);
   void show(uint64_t before);
   void watch();
+  void give_back();
 
   cli::Daemon& daemon_;
   WorkOptions options_;
@@ -50,7 +60,8 @@ class VolumeWork {
   io::Instant moved_at_{};
   bool warned_ = false;  // since then
   Status outcome_;
-  bool over_ = false;
+  bool over_ = false, lacked_space_ = false;
+  io::TaskGroup checking_;
 };
 
 // Runs `start` in a reactor of its own, until VolumeWork::end(); returns the exit code.

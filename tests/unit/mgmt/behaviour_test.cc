@@ -429,7 +429,7 @@ TEST_CASE("the summary of health says what is wrong and how badly") {
   CHECK(status["sets"]["degraded"].integer_or_zero() == 1);
   bench.member.report_list = {
       {.service = {ServiceKind::server, 1, 1},
-       .report = {.disks = {{.disk = 100, .blocks_total = 100, .blocks_used = 94}},
+       .report = {.disks = {{.disk = 100, .blocks_total = 100, .blocks_used = 95}},
                   .sets = {{.set = {1, 0},
                             .writes_waiting = 7,
                             .waits_for = "min_copies: disks 200, 300 are missing"}}}},
@@ -440,14 +440,14 @@ TEST_CASE("the summary of health says what is wrong and how badly") {
   CHECK(status["waiting"].elements()[0]["for"].text_or_empty() ==
         "min_copies: disks 200, 300 are missing");
   CHECK(status["waiting"].elements()[1]["for"].text_or_empty().ends_with(
-      "its disk 100 is 94 % full"));
+      "its disk 100 is 95 % full"));
   const auto says = [&](std::string_view start) {
     const auto warnings = status["warnings"].elements();
     return std::any_of(warnings.begin(), warnings.end(), [start](const Value& warning) {
       return warning["text"].text_or_empty().starts_with(start);
     });
   };
-  CHECK(says("disk 100 is 94 % full and takes no writes"));
+  CHECK(says("disk 100 is 95 % full and takes no writes"));
   CHECK(says("what frees how much space: run sp-volume space"));
 }
 

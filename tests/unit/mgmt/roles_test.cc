@@ -13,7 +13,8 @@ namespace {
 constexpr std::string_view calls_of_hosts =
     "SpWhoAmI VolumesList Volume VolumeDescribe VolumeGetInfo SnapshotsList Snapshot "
     "SnapshotDescribe SnapshotGetInfo AttachmentsList SpAttachmentsList VolumesReassign "
-    "VolumesReassignWait ClientConfigWait ServicesList DisksList VolumeTemplatesStatus";
+    "VolumesReassignWait ClientConfigWait ServicesList DisksList VolumeTemplatesStatus "
+    "SpIncomingSpace";
 constexpr std::string_view more_of_tenants =
     "SpTenantsList SpVolumesDeleted SpVolumeUndelete VolumeCreate VolumeUpdate VolumeDelete "
     "SpTargetGroups SpTargetHosts SpTargetExports SpTargetExport SpTargetUnexport VolumeSnapshot "

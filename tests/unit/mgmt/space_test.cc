@@ -86,7 +86,7 @@ TEST_CASE("what is free for a template is what fits on the disk that is full fir
     bench.member.report_list.push_back(row);
   };
   // Of three copies one is on disk 300, for every set; the others share two disks each.
-  constexpr int64_t fits = (1ll << 40) / 100 * 93;
+  constexpr int64_t fits = (1ll << 40) / 100 * 95;
   const auto whole = [](int64_t bytes) { return bytes / 4096 * 4096; };
   CHECK_EQ(free().integer_or_zero(), whole(fits));
   report(1, 100, 1ull << 39);  // half full, but only for every other write

@@ -1,0 +1,49 @@
+// The free space for work that brings data in (backup/stream/fit.h).
+#include "api/calls/incoming.h"
+
+#include <algorithm>
+
+#include "mgmt/planning/room.h"
+#include "mgmt/planning/trash_room.h"
+#include "mgmt/requests/context.h"
+
+namespace sp::mgmt {
+
+namespace {
+
+SpIncomingSpace::Answer incoming_space_of(const map::Map& map, const map::Volume& volume,
+                                          const DiskUsage& usage, const Usage* stored) {
+  const map::Template row{.group = volume.group};
+  const std::set<DiskId> with_trash = disks_with_trash(map, stored);
+  std::set<DiskId> disks;
+  for (const auto& [disk, share] : disk_shares_of(map, row.group)) disks.insert(disk);
+  SpIncomingSpace::Answer answer{.template_name = volume.template_name};
+  // Coding frees space while the work goes on. Without any capacity, the disks are down.
+  if (!map.codings.contains(row.group) && room_for(map, row, "", usage).capacity > 0)
+    answer.free_bytes = room_for_incoming(map, row, usage, with_trash);
+  answer.free_without_trash_bytes = room_for_incoming(map, row, usage, {});
+  // Servers cannot tell that an entry is negligible. Where they need not, they also protect the
+  // entries that come later.
+  const bool protects_later = map.trash.empty() && room_for_incoming(map, row, usage, disks) > 0;
+  const auto has_trash = [&with_trash](DiskId disk) { return with_trash.contains(disk); };
+  answer.is_past_trash = !protects_later && std::ranges::none_of(disks, has_trash);
+  return answer;
+}
+
+Reply incoming_space(Context& context, SpIncomingSpace request) {
+  SP_CO_CHECK(context.volume(request.volume));
+  std::optional<Usage> stored;
+  if (!context.map().trash.empty()) {
+    SP_AWAIT_VALUE(stored, context.count_usage());
+  }
+  SP_AWAIT(const Reports reports, context.reports());
+  SP_CO_TRY(const map::Volume* const volume, context.volume(request.volume));
+  co_return encode(
+      incoming_space_of(context.map(), *volume, disk_usage(reports), stored ? &*stored : nullptr));
+}
+
+}  // namespace
+
+CallRows incoming_calls() { return {incoming_space}; }
+
+}  // namespace sp::mgmt
