@@ -19,6 +19,8 @@ std::span<const Focus> focuses() {
       {"templates", "drill=11", "one template can be healed, and another one cannot"},
       {"log-pages", "drill=12", "some or all copies lose a page of their live log"},
       {"bad-sectors", "drill=13", "one disk or each gets a bad sector in each kind of metadata"},
+      {"incoming", "drill=14", "an import does not fit, and then a volume fills the disks"},
+      {"full-recovery", "drill=15", "a full disk fails, and returns to more than it can hold"},
       {"metadata", "w_rot=40 log_pages=128 think_ms=20 length=4 min_copies=2 slots=0 drill=0",
        "logs, slot tables and saved indexes decay among other faults"},
       {"suspensions", "w_disk=60 discards_percent=30 older=0 drill=0",

@@ -33,10 +33,10 @@ Status Visitor::run(const std::string& what, Start start) {
   return Error(Code::timed_out, what + " does not end: " + why + cluster_.waiting());
 }
 
-Status Visitor::attach(const std::string& volume, map::Rights rights) {
+Status Visitor::attach(const std::string& volume, map::Rights rights, client::Writer writer) {
   const io::Instant until = cluster_.world.now() + visitor_patience;
   for (;;) {
-    Status status = attach_once(volume, rights);
+    Status status = attach_once(volume, rights, writer);
     if (status.ok() || status.error().code() == Code::not_found || cluster_.world.now() >= until)
       return status;
     const io::Instant again = cluster_.world.now() + visitor_attach_pause;
@@ -44,11 +44,12 @@ Status Visitor::attach(const std::string& volume, map::Rights rights) {
   }
 }
 
-Status Visitor::attach_once(const std::string& volume, map::Rights rights) {
+Status Visitor::attach_once(const std::string& volume, map::Rights rights, client::Writer writer) {
   if (!host_.alive()) host_.restart();
   client::StandaloneOptions options = cluster_.standalone_options(node_);
   options.volume = volume;
   options.rights = rights;
+  options.writer = writer;
   options.force = rights == map::Rights::read_write;
   options.instance = instance_;
   return run("attaching " + volume, [&](auto done) {
@@ -74,10 +75,13 @@ void Visitor::end() {
   attached_.reset();
 }
 
-Status Visitor::write(uint64_t block, uint64_t stamp) {
-  encode_stamp(block_.mutable_bytes(), {0, block}, stamp);
-  return run("a write of block " + std::to_string(block), [this, block](auto done) {
-    attached_->volume().write(block * limits::block_bytes, block_.bytes(), done);
+Status Visitor::write(uint64_t block, uint64_t stamp, uint32_t count) {
+  const Buffer data = Buffer::allocate(size_t{count} * limits::block_bytes);
+  for (size_t i = 0; i < count; ++i)
+    encode_stamp(data.mutable_bytes().subspan(i * limits::block_bytes, limits::block_bytes),
+                 {0, block + i}, stamp);
+  return run("a write of block " + std::to_string(block), [this, block, &data](auto done) {
+    attached_->volume().write(block * limits::block_bytes, data.bytes(), done);
   });
 }
 

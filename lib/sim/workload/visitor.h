@@ -17,20 +17,21 @@ class Visitor {
   ~Visitor() { end(); }
 
   // By force if `rights` let it write. It must not have a volume.
-  Status attach(const std::string& volume, map::Rights rights);
+  Status attach(const std::string& volume, map::Rights rights,
+                client::Writer writer = client::Writer::host);
   Status detach();
   // The process ends and detaches nothing. It starts again with the next attach().
   void end();
 
   uint32_t generation() const { return attached_->generation(); }
-  Status write(uint64_t block, uint64_t stamp);
+  Status write(uint64_t block, uint64_t stamp, uint32_t count = 1);
   void start_write(uint64_t block, uint64_t stamp);  // only end() may follow
   Status discard(uint64_t first, uint64_t count);
   Result<uint64_t> read(uint64_t block);  // the stamp; 0: zeros
   Result<client::ObjectBlocks> look_up(uint32_t object, VolumeId since);
 
  private:
-  Status attach_once(const std::string& volume, map::Rights rights);
+  Status attach_once(const std::string& volume, map::Rights rights, client::Writer writer);
   // `start` gets the callback of the operation.
   template <class Start>
   Status run(const std::string& what, Start start);
