@@ -3,13 +3,13 @@ load helper
 
 figure() { jq -r --arg scheme "$1" ".[] | select(.scheme == \$scheme) | $2" <<<"$output"; }
 
-@test "three drives hold 93 % of what one has after formatting" {
+@test "three drives hold 95 % of what one has after formatting" {
   run sp-plan hardware --nodes 3 --drives 1TB --json
   assert_success
   capacity=$(figure '3 copies' .capacity)
   [ "$capacity" -gt 2900000000000 ]
   [ "$capacity" -lt 2960000000000 ]
-  assert_equal "$(figure '3 copies' .usable)" $((capacity / 300 * 93 / 4096 * 4096))
+  assert_equal "$(figure '3 copies' .usable)" $((capacity / 300 * 95 / 4096 * 4096))
   assert_equal "$(figure '3 copies' '.nodeLoss + " " + .nodeRebuild')" 'read-write no-spare'
   assert_equal "$(figure 2+2 .possible)" false
 }

@@ -621,22 +621,22 @@ groups:
         expr: |
           max by (cluster, node, disk) (
             100 * last_over_time(sp_disk_used_bytes[10m]) / last_over_time(sp_disk_capacity_bytes[10m])
-          ) >= 93
+          ) >= 95
         labels: {severity: critical, source: node}
         annotations:
-          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is {{ $value | printf "%.0f" }} % full, and takes no writes'
-          when: 'At least 93 % of the space of a disk is used.'
+          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is {{ $value | printf "%.0f" }} % full, and takes no writes that need more space'
+          when: 'At least 95 % of the space of a disk is used.'
           fix: 'sp-snap space'
           see: 'DISK-FULL'
       - alert: ObjectsFull
         expr: |
           max by (cluster, node, disk) (
             100 * last_over_time(sp_disk_objects[10m]) / last_over_time(sp_disk_objects_limit[10m])
-          ) >= 93
+          ) >= 95
         labels: {severity: critical, source: node}
         annotations:
-          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is {{ $value | printf "%.0f" }} % full of objects, and takes no writes'
-          when: 'A disk holds at least 93 % of the maximum number of objects (4 MiB pieces of volumes).'
+          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is {{ $value | printf "%.0f" }} % full of objects, and takes no writes that need more space'
+          when: 'A disk holds at least 95 % of the maximum number of objects (4 MiB pieces of volumes).'
           fix: 'sp-snap space'
           see: 'DISK-FULL'
       - alert: DiskNearlyFull
@@ -669,16 +669,16 @@ groups:
           max by (cluster, node, disk) (
             100 * (4 * last_over_time(sp_disk_used_bytes[10m]) - 3 * last_over_time(sp_disk_used_bytes[10m] offset 1d))
               / last_over_time(sp_disk_capacity_bytes[10m])
-          ) >= 93
+          ) >= 95
           or max by (cluster, node, disk) (
             100 * (4 * last_over_time(sp_disk_objects[10m]) - 3 * last_over_time(sp_disk_objects[10m] offset 1d))
               / last_over_time(sp_disk_objects_limit[10m])
-          ) >= 93
+          ) >= 95
         for: 1h
         labels: {severity: warning, source: node}
         annotations:
           summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} is full within 3 days, if it fills as in the last one'
-          when: 'At the growth rate of the last day, the used space or the object count of a disk will reach 93 % within 3 days.'
+          when: 'At the growth rate of the last day, the used space or the object count of a disk will reach 95 % within 3 days.'
           fix: 'sp-volume space'
           see: 'DISK-FULL'
       - alert: DiskSlow

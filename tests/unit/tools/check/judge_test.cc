@@ -31,12 +31,12 @@ CareFacts at_noon() {
 
 }  // namespace
 
-TEST_CASE("a disk is nearly full at 85 % and full at 93 %, of space or of objects") {
+TEST_CASE("a disk is nearly full at 85 % and full at 95 %, of space or of objects") {
   for (const std::string what : {R"("entriesAllocated":)", R"("objectsAllocated":)"}) {
     CHECK(of_disk(what + "849").exit_code() == 0);
     CHECK(of_disk(what + "850").exit_code() == 1);
-    CHECK(of_disk(what + "929").exit_code() == 1);
-    CHECK(of_disk(what + "930").exit_code() == 2);
+    CHECK(of_disk(what + "949").exit_code() == 1);
+    CHECK(of_disk(what + "950").exit_code() == 2);
   }
 }
 

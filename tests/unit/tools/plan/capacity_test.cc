@@ -41,7 +41,7 @@ TEST_CASE("the number of disk sets is that of a new template") {
 
 TEST_CASE("three disks hold one disk of data, and nothing can be rebuilt") {
   const auto plans = planned(equal_nodes(3, 1));
-  CHECK(plans[0].usable_bytes == 93 * gib);
+  CHECK(plans[0].usable_bytes == 95 * gib);
   CHECK(plans[0].node.service == Service::read_write);
   CHECK(plans[0].node.rebuild == Rebuild::too_few_fault_sets);
   CHECK(plans[0].disk.rebuild == Rebuild::too_few_fault_sets);
@@ -55,8 +55,8 @@ TEST_CASE("three disks hold one disk of data, and nothing can be rebuilt") {
 TEST_CASE("four nodes rebuild one if the data fits on three") {
   // Each disk has 96 of the 128 sets, and afterwards all.
   const SchemePlan plan = planned(equal_nodes(4, 1))[0];
-  CHECK(plan.usable_bytes == 124 * gib);
-  CHECK(plan.data_bytes == 93 * gib);
+  CHECK(plan.usable_bytes == in_blocks(gib * 95 * 4 / 3));
+  CHECK(plan.data_bytes == plan.usable_bytes / 4 * 3);
   CHECK(plan.node.rebuildable_bytes == 90 * gib);
   CHECK(plan.node.rebuild == Rebuild::too_full);
   CHECK(planned(equal_nodes(4, 1), {.data_bytes = 90 * gib})[0].node.rebuild == Rebuild::fits);
@@ -83,9 +83,9 @@ TEST_CASE("a lost column is computed from as many columns as the scheme has for 
 
 TEST_CASE("a scheme on as many disks as it has columns uses each for one column") {
   const SchemePlan narrow = planned(equal_nodes(4, 1))[1], wide = planned(equal_nodes(10, 1))[3];
-  CHECK(narrow.usable_bytes == in_blocks(gib * 4 * 93 * 100 / 201));
+  CHECK(narrow.usable_bytes == in_blocks(gib * 4 * 95 * 100 / 201));
   CHECK(narrow.fatal_triples == 4);
-  CHECK(wide.usable_bytes == in_blocks(gib * 10 * 93 * 100 / 126));
+  CHECK(wide.usable_bytes == in_blocks(gib * 10 * 95 * 100 / 126));
   CHECK(wide.fatal_triples == 120);
   CHECK(wide.triples == 120);
   CHECK(wide.node.service == Service::read_write);
@@ -93,7 +93,7 @@ TEST_CASE("a scheme on as many disks as it has columns uses each for one column"
 
 TEST_CASE("only disks of three different nodes lose data together") {
   const SchemePlan plan = planned(equal_nodes(3, 2))[0];
-  CHECK(plan.usable_bytes == 186 * gib);
+  CHECK(plan.usable_bytes == 190 * gib);
   CHECK(plan.fatal_triples == 8);
   CHECK(plan.triples == 20);
 }
@@ -101,7 +101,7 @@ TEST_CASE("only disks of three different nodes lose data together") {
 TEST_CASE("the smallest of three racks limits the space") {
   Hardware hardware = equal_nodes(3, 2);
   hardware.nodes[2].disks.pop_back();
-  CHECK(planned(hardware)[0].usable_bytes == 93 * gib);
+  CHECK(planned(hardware)[0].usable_bytes == 95 * gib);
 }
 
 TEST_CASE("the loss of a rack is survived with three racks, and rebuilt with four") {
