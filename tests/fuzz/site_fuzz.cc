@@ -47,8 +47,7 @@ class FakeHome final : public api::AsyncClient, public Home {
     SP_AWAIT_DONE(io::next_turn(host().reactor));
     co_return value_of(response.value());
   }
-  Task<Result<std::unique_ptr<Attached>>> attach(VolumeId volume, map::Rights,
-                                                 client::Writer) override {
+  Task<Result<std::unique_ptr<Attached>>> attach(VolumeId volume, map::Rights) override {
     const map::Volume* const found = row(volume);
     require(found == nullptr || api::is_shared_with(*found, "berlin"));
     const uint64_t size = found == nullptr ? 0 : found->size_bytes;

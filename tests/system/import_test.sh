@@ -177,12 +177,19 @@ for id in $(trash '.[].globalId'); do sp-volume delete "~$id" --yes --now >/dev/
 volume=old import raw >/dev/null
 sp-volume delete old --yes >/dev/null
 refused 1 'the trash is not emptied' import - <most
+sp-volume import half --template demo < <(head -c 120M large) >/dev/null
+sp-snap create half@a >/dev/null
+receive() { sp-snap receive again@a --template demo < <(sp-snap send "$1"); }
+! receive half@a 2>said.log || fail "a stream goes past the trash"
+said 'to go on'
+eval "$(sed -n 's/.*to free its space: //p' said.log)" >/dev/null
+sp-snap delete half@a --yes --now >/dev/null
+sp-volume delete half --yes --now >/dev/null
 sp-volume delete old --yes --now >/dev/null # fails if it has left the trash
 sp-volume create empty --size 1G --template demo >/dev/null
 sp-volume delete empty --yes >/dev/null
 import most >/dev/null
 echo "a stream that does not fit leaves nothing"
 sp-snap create new@a >/dev/null
-receive() { sp-snap receive again@a --template demo < <(sp-snap send new@a); }
-stays=new refused 1 'what had arrived was deleted' receive
+stays=new refused 1 'what had arrived was deleted' receive new@a
 echo "import_test: passed"

@@ -86,6 +86,7 @@ class Volume : public BlockDevice, public Inventory {
                       const VolumeOptions& options) = 0;
   // Replaces VolumeOptions::room_wait, also for the writes that are waiting.
   virtual void set_room_wait(io::Duration wait) = 0;
+  virtual void set_writer(Writer writer) = 0;  // likewise
   // The owner gives the attachment back: that it is gone is nothing to warn of then.
   virtual void detaching() = 0;
   // The attachment is gone, although the last map of its cluster still shows it.

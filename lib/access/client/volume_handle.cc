@@ -20,6 +20,7 @@ void VolumeHandle::list(uint32_t object, VolumeId since, ObjectList& into, Done 
   engine_->list(object, since, into, std::move(done));
 }
 void VolumeHandle::set_room_wait(io::Duration wait) { engine_->set_room_wait(wait); }
+void VolumeHandle::set_writer(Writer writer) { engine_->set_writer(writer); }
 void VolumeHandle::detaching() { engine_->detaching(); }
 void VolumeHandle::give_up() { engine_->give_up(); }
 void VolumeHandle::on_fenced(Callback<void()> fenced) { engine_->on_fenced(std::move(fenced)); }

@@ -37,6 +37,7 @@ class VolumeHandle final : public Volume {
   void follow(const member::View& member, std::shared_ptr<Servers> servers,
               const VolumeOptions& options) override;
   void set_room_wait(io::Duration wait) override;
+  void set_writer(Writer writer) override;
   void detaching() override;
   VolumeCounters counters() const override;
   uint64_t operations_open() const;  // reads, writes and discards, also those held back

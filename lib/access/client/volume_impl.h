@@ -49,6 +49,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
               const VolumeOptions& options) override;
   void close_meter(const VolumeHandle& handle);
   void set_room_wait(io::Duration wait) override;
+  void set_writer(Writer writer) override { options_.writer = writer; }
   void detaching() override { detaching_ = true; }
   VolumeCounters counters() const override;
   std::string waits_for() const override;

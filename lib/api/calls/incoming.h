@@ -16,11 +16,13 @@ struct SpIncomingSpace {
     std::optional<uint64_t> free_bytes{};   // none: that is not known
     uint64_t free_without_trash_bytes = 0;  // at least
     bool is_past_trash = false;             // the work need not stop for what is in the trash now
+    bool stays_full = false;  // disks are nearly full, and neither the trash nor coding will help
     void fields(Schema& v) {
       v("template", template_name);
       v("free", free_bytes);
       v("freeWithoutTrash", free_without_trash_bytes);
       v("pastTrash", is_past_trash);
+      v("staysFull", stays_full);
     }
   };
   std::string volume{};

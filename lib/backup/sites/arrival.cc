@@ -138,7 +138,7 @@ struct LandingWriter {
       if (SP_PLANTED_BUG(sites_notes_what_is_not_written)) given = record->offset + record->size;
       if (is_data && intake.pay) SP_AWAIT_CHECK(intake.pay(template_name, record->size));
       if (!fill) {  // only what has changed needs an attachment
-        SP_AWAIT(attached, attach());
+        SP_AWAIT(attached, home.attach(landed.volume, map::Rights::read_write));
         fill.emplace(home.host(), attached->device());
         marking = keep_marking();
       }
@@ -153,14 +153,6 @@ struct LandingWriter {
     }
     given = landed.head.size_bytes;
     co_return {};
-  }
-
-  // A stream does not say how much it brings, so only the trash is a reason to ask. A quota ends
-  // below the mark of the trash.
-  Task<Result<std::unique_ptr<Attached>>> attach() {
-    if (intake.pay || home.map().trash.empty())
-      return home.attach(landed.volume, map::Rights::read_write);
-    return attach_if_fits(home, landed.volume, 0);
   }
 
   Task<> keep_marking() {
@@ -228,21 +220,17 @@ Task<Result<Landed>> receive_stream(Home& home, std::unique_ptr<replicate::ByteS
   co_return writer.landed;
 }
 
-Task<Result<std::unique_ptr<Attached>>> attach_if_fits(Home& home, VolumeId volume,
-                                                       uint64_t least_bytes) {
-  replicate::FitCheck check;
-  check.ask = [&home, path = home.path_of(volume)] {
-    return home.client().call(api::SpIncomingSpace{path});
-  };
-  check.least_bytes = [least_bytes](uint64_t) -> Task<uint64_t> { return least_bytes; };
-  SP_AWAIT(const client::Writer writer, replicate::check_fit(home.host().reactor, check));
-  SP_AWAIT_RETURN(home.attach(volume, map::Rights::read_write, writer));
-}
-
 Task<> drop_landings(Home& home, std::string site, std::vector<std::string> identities) {
-  for (const std::string& identity : identities)
-    if (const map::Volume* const landing = home.landing(identity, site))
-      SP_AWAIT_DONE(io::best_effort(home.remove_volume(landing->id)));
+  std::vector<VolumeId> dropped;
+  for (const std::string& identity : identities) {
+    const map::Volume* const landing = home.landing(identity, site);
+    const auto token = token_of(landing);
+    if (!token.ok()) continue;
+    const VolumeId id = landing->id;
+    SP_AWAIT_VALUE(const auto space, home.client().call(api::SpIncomingSpace{home.path_of(id)}));
+    if (token->offset == 0 || (space.ok() && space->stays_full)) dropped.push_back(id);
+  }
+  for (const VolumeId id : dropped) SP_AWAIT_DONE(io::best_effort(home.remove_volume(id)));
 }
 
 Task<Status> give_names(Home& home, std::string site, std::vector<Naming> all) {

@@ -42,10 +42,9 @@ struct Naming {
 // Takes snapshots of all volumes at one moment, and deletes the volumes.
 Task<Status> give_names(Home& home, std::string site, std::vector<Naming> all);
 
-// Attaches a landing volume for a fetch, after the early check of backup/stream/fit.h.
-Task<Result<std::unique_ptr<Attached>>> attach_if_fits(Home& home, VolumeId volume,
-                                                       uint64_t least_bytes);
-// Deletes the landing volumes of a fetch that does not fit, so that the disks do not stay full.
+// For the landing volumes that a fetch has created before it found no space. Deletes those that
+// have no progress, and those that keep disks nearly full. The next fetch continues with the
+// others.
 Task<> drop_landings(Home& home, std::string site, std::vector<std::string> identities);
 
 }  // namespace sp::sites

@@ -39,8 +39,7 @@ class Home {
   virtual const map::Map& map() const = 0;
   virtual int64_t now_s() const = 0;  // of the cluster
   // Who has it for writing loses it to another writer.
-  virtual Task<Result<std::unique_ptr<Attached>>> attach(
-      VolumeId volume, map::Rights rights, client::Writer writer = client::Writer::incoming) = 0;
+  virtual Task<Result<std::unique_ptr<Attached>>> attach(VolumeId volume, map::Rights rights) = 0;
   // It is attached here, or is being given back.
   virtual bool holds(VolumeId volume) const = 0;
   virtual bool holds_any() const = 0;

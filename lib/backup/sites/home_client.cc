@@ -5,6 +5,7 @@
 
 #include "access/client/servers.h"
 #include "backup/sites/home.h"
+#include "backup/stream/fit.h"
 #include "platform/base/client_id.h"
 
 namespace sp::sites {
@@ -26,7 +27,7 @@ class ClientHome final : public Home {
     const int64_t now_ms = member_->time().now_ms;
     return (now_ms > 0 ? now_ms : clock_.wall_ms()) / 1000;
   }
-  Attaching attach(VolumeId volume, map::Rights rights, client::Writer writer) override;
+  Attaching attach(VolumeId volume, map::Rights rights) override;
   bool holds(VolumeId volume) const override { return held_.contains(volume); }
   bool holds_any() const override { return !held_.empty(); }
 
@@ -37,7 +38,7 @@ class ClientHome final : public Home {
   member::Report make_report() const;
   Task<Result<uint64_t>> propose(map::Command command, io::Instant deadline);
   Task<Status> reassign(VolumeId volume, map::Rights rights);
-  Attaching open(VolumeId volume, map::Rights rights, client::Writer writer);
+  Attaching open(VolumeId volume, map::Rights rights);
   Task<> give_back(VolumeId volume, uint32_t generation);
 
   const io::Clock& clock_;
@@ -64,6 +65,11 @@ class ClientHome::Held final : public Attached {
                                                   options_.generation, home_.options_.device},
                              [](const Result<uint64_t>&) {});
     });
+    if (options.read_only) return;
+    passing_ = replicate::pass_negligible_trash(
+        home.host().reactor, *volume_, [&home, path = home.path_of(options.volume)] {
+          return home.client().call(api::SpIncomingSpace{path});
+        });
   }
   ~Held() override {
     volume_->detaching();
@@ -76,6 +82,7 @@ class ClientHome::Held final : public Attached {
   client::VolumeOptions options_;
   std::unique_ptr<client::Volume> volume_;
   io::Timer show_;
+  Task<> passing_;
 };
 
 bool is_open(const Result<uint64_t>& index) {
@@ -158,9 +165,8 @@ Task<Result<uint64_t>> ClientHome::propose(map::Command command, io::Instant dea
 }
 
 // The Home owns the task, so that the attachment is given back if the caller has been cancelled.
-Attaching ClientHome::attach(VolumeId volume, map::Rights rights, client::Writer writer) {
-  return Attaching::from_callback(
-      [&](auto resolve) { tasks_.add(open(volume, rights, writer), resolve); });
+Attaching ClientHome::attach(VolumeId volume, map::Rights rights) {
+  return Attaching::from_callback([&](auto resolve) { tasks_.add(open(volume, rights), resolve); });
 }
 
 Task<Status> ClientHome::reassign(VolumeId volume, map::Rights rights) {
@@ -173,7 +179,7 @@ Task<Status> ClientHome::reassign(VolumeId volume, map::Rights rights) {
       [&](auto resolve) { member_->confirm(index, options_.timeout, resolve); }));
 }
 
-Attaching ClientHome::open(VolumeId volume, map::Rights rights, client::Writer writer) {
+Attaching ClientHome::open(VolumeId volume, map::Rights rights) {
   // A client has one attachment of a volume, so those who want the same one take turns.
   SP_AWAIT_CHECK(until("a volume that this session reads already", [&] { return !holds(volume); }));
   held_[volume] = nullptr;
@@ -188,7 +194,7 @@ Attaching ClientHome::open(VolumeId volume, map::Rights rights, client::Writer w
                                       .generation = row->generation,
                                       .read_only = rights == map::Rights::read_only,
                                       .room_wait = options_.room_wait,
-                                      .writer = writer};
+                                      .writer = client::Writer::incoming};
   co_return std::make_unique<Held>(*this, options);
 }
 

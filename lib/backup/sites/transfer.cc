@@ -130,8 +130,9 @@ Task<Result<uint64_t>> fetch_snapshots(Caller& caller, std::vector<care::Row> ro
   uint64_t bytes = 0;
   std::vector<std::string> begun;
   for (const care::Row& row : rows) {
-    begun.emplace_back(row.tag(api::site_tag::origin));
-    SP_AWAIT_VALUE(const auto landed, fetch_snapshot(caller, begun.back(), options.template_name));
+    const std::string identity(row.tag(api::site_tag::origin));
+    if (caller.home().landing(identity, caller.site().name) == nullptr) begun.push_back(identity);
+    SP_AWAIT_VALUE(const auto landed, fetch_snapshot(caller, identity, options.template_name));
     if (!landed.ok() && landed.error().code() == Code::no_space)
       SP_AWAIT_DONE(drop_landings(caller.home(), caller.site().name, begun));
     SP_CO_CHECK(landed);

@@ -134,8 +134,15 @@ Task<Result<VolumeId>> fetch_volume(sites::Home& home, const StoredPoint* point,
   const VolumeId volume = landing->id;
   const auto before = progress_of(home, landing, chain, id);
   if (!before) co_return taken;
-  SP_AWAIT(const auto attached,
-           sites::attach_if_fits(home, volume, least_bytes_of(chain, *before)));
+  replicate::FitCheck check;
+  check.ask = [&home, path = home.path_of(volume)] {
+    return home.client().call(api::SpIncomingSpace{path});
+  };
+  check.least_bytes = [bytes = least_bytes_of(chain, *before)](uint64_t) -> Task<uint64_t> {
+    return bytes;
+  };
+  SP_AWAIT_CHECK(replicate::check_fit(home.host().reactor, check));
+  SP_AWAIT(const auto attached, home.attach(volume, map::Rights::read_write));
   // Read only now, because the attachment has stopped any other fetch.
   const auto start = progress_of(home, home.row(volume), chain, id);
   if (!start) co_return taken;
@@ -191,12 +198,13 @@ Task<Status> fetch_point(sites::Home& home, Catalogue& catalogue, const StoredPo
       co_return Error(Code::exists, fmt::format("{} may have lost data since it was fetched: "
                                                 "delete that snapshot, and fetch again",
                                                 copy->name));
-    begun.push_back(chain.back().identity);
+    if (home.landing(chain.back().identity, options.store) == nullptr)
+      begun.push_back(chain.back().identity);
     SP_AWAIT_VALUE(const Result<VolumeId> volume, fetch_volume(home, point, chain, options));
     if (!volume.ok() && volume.error().code() == Code::no_space) {
       SP_AWAIT_DONE(sites::drop_landings(home, options.store, begun));
       co_return Error(volume.error())
-          .with(fmt::format("fetch {}, volume {} of {}", chain.back().name, begun.size(),
+          .with(fmt::format("fetch {}, volume {} of {}", chain.back().name, all.size() + 1,
                             chains.size()));
     }
     SP_CO_CHECK(volume);

@@ -31,7 +31,7 @@ Error does_not_fit(const api::SpIncomingSpace::Answer& space, uint64_t bytes) {
 
 }  // namespace
 
-Task<Result<client::Writer>> check_fit(io::Reactor& reactor, FitCheck check) {
+Task<Status> check_fit(io::Reactor& reactor, FitCheck check) {
   SP_AWAIT_VALUE(auto space, check.ask());
   const auto free = [&space] {
     return space.ok() ? space->free_bytes.value_or(UINT64_MAX) : UINT64_MAX;
@@ -47,8 +47,17 @@ Task<Result<client::Writer>> check_fit(io::Reactor& reactor, FitCheck check) {
     SP_AWAIT_DONE(io::delay(reactor, fit_pause));
     SP_AWAIT_VALUE(space, check.ask());
   }
-  if (space.ok() && space->is_past_trash) co_return client::Writer::incoming_past_trash;
-  co_return client::Writer::incoming;
+  co_return {};
+}
+
+Task<> pass_negligible_trash(io::Reactor& reactor, client::Volume& volume, AskSpace ask) {
+  for (bool may_pass = false; !may_pass;) {
+    SP_AWAIT_DONE(io::delay(reactor, fit_pause));
+    if (volume.counters().without_room == 0) continue;
+    SP_AWAIT_VALUE(const auto space, ask());
+    may_pass = space.ok() && space->is_past_trash;
+  }
+  volume.set_writer(client::Writer::incoming_past_trash);
 }
 
 // Each block may have a record of its own, and one for the zeros after it.

@@ -22,11 +22,10 @@ SpIncomingSpace::Answer incoming_space_of(const map::Map& map, const map::Volume
   if (!map.codings.contains(row.group) && room_for(map, row, "", usage).capacity > 0)
     answer.free_bytes = room_for_incoming(map, row, usage, with_trash);
   answer.free_without_trash_bytes = room_for_incoming(map, row, usage, {});
-  // Servers cannot tell that an entry is negligible. Where they need not, they also protect the
-  // entries that come later.
-  const bool protects_later = map.trash.empty() && room_for_incoming(map, row, usage, disks) > 0;
   const auto has_trash = [&with_trash](DiskId disk) { return with_trash.contains(disk); };
-  answer.is_past_trash = !protects_later && std::ranges::none_of(disks, has_trash);
+  answer.is_past_trash = std::ranges::none_of(disks, has_trash);
+  answer.stays_full =
+      answer.is_past_trash && answer.free_bytes && room_for_incoming(map, row, usage, disks) == 0;
   return answer;
 }
 

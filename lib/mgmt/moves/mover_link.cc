@@ -76,7 +76,7 @@ std::shared_ptr<client::Volume> MoverLink::open(VolumeId id) {
                            {.volume = id,
                             .generation = row.generation,
                             .read_only = row.rights == map::Rights::read_only,
-                            // The Forecast of each move sees to the trash.
+                            // The trash was judged when the move was accepted.
                             .writer = client::Writer::incoming_past_trash});
   volume->detaching();
   volumes_.emplace_back(id, volume);

@@ -443,11 +443,11 @@ Status Forecast::check_move(VolumeId volume, VolumeId parent, GroupId group) {
   return judge_incoming({.comes = spread(group, content_of(row->second, parent))});
 }
 
-Status Forecast::check_addition(const std::map<GroupId, uint64_t>& bytes) {
+Status Forecast::check_addition(const std::map<GroupId, uint64_t>& bytes, bool is_new) {
   Shift shift;
   for (const auto& [group, count] : bytes)
     for (const auto& [disk, part] : spread(group, count)) shift.comes[disk] += part;
-  return judge_incoming(shift);
+  return is_new ? judge_incoming(shift) : judge(shift, false);
 }
 
 Result<uint64_t> Forecast::allowance(const map::Move& move) {
@@ -455,7 +455,7 @@ Result<uint64_t> Forecast::allowance(const map::Move& move) {
   if (copy == map_.volumes.end()) return UINT64_MAX;
   add_moves(move.copy);
   const GroupId group = copy->second.group;
-  const Status fits = judge_incoming({.comes = spread(group, left_of(move))});
+  const Status fits = judge({.comes = spread(group, left_of(move))}, false);
   if (fits.ok()) return UINT64_MAX;
   const uint64_t room = room_of_group(map_, group, disks_, [](DiskId) { return 0; });
   // Two moves may run at a time.

@@ -25,6 +25,7 @@ struct Arriving {
   void receive(client::Standalone& attached);
   void keep_mark(member::Member& member, VolumeId id);
   void end();
+  bool should_drop() const;
   Token token() const {
     const uint64_t now = receiving ? receiving->complete_to() : 0;
     return {head.snapshot, head.base, std::max(complete_to, now)};
@@ -32,7 +33,7 @@ struct Arriving {
 
   cli::Remote& remote;
   LandingVolume volume;
-  bool landed = false, lacked_space = false;
+  bool landed = false, lacked_space = false, is_resumed = false;
   Head head;
   uint64_t complete_to = 0;  // by an earlier stream; in the end also by this one
   std::unique_ptr<StreamReader> reader;
@@ -69,6 +70,7 @@ void Arriving::land(cli::Daemon& daemon) {
   if (!there.ok()) return daemon.finish(there.error());
   complete_to = *there;
   landed = true;
+  is_resumed = complete_to != 0;
   // What an earlier stream has brought needs no more space.
   const auto least_bytes = [this](uint64_t) -> Task<uint64_t> {
     return complete_to == 0 ? least_bytes_of_input() : 0;
@@ -103,6 +105,14 @@ void Arriving::keep_mark(member::Member& member, VolumeId id) {
   });
 }
 
+// Progress stays for --resume, unless this command alone has left the disks nearly full with it.
+bool Arriving::should_drop() const {
+  if (!lacked_space || is_resumed) return false;
+  if (complete_to == 0) return true;
+  const auto space = remote.call(api::SpIncomingSpace{volume.name()});
+  return space.ok() && space->stays_full;
+}
+
 }  // namespace
 
 int receive(cli::Remote& remote, const StreamValues& v) {
@@ -118,7 +128,7 @@ int receive(cli::Remote& remote, const StreamValues& v) {
     }
     code = remote.failed(taken.error());
   }
-  if (arriving.lacked_space) {
+  if (arriving.should_drop()) {
     const Status removed = arriving.volume.remove();
     if (removed.ok()) {
       fmt::print(stderr, "sp-snap: what had arrived was deleted, to free its space\n");
@@ -131,6 +141,9 @@ int receive(cli::Remote& remote, const StreamValues& v) {
     remote.failed(marked.error());
   fmt::print(stderr, "sp-snap: to go on: sp-snap send --resume {} | sp-snap receive {}\n",
              token.text(), v.snapshot);
+  if (arriving.lacked_space)
+    fmt::print(stderr, "sp-snap: to free its space: sp-volume delete {} --now --yes\n",
+               arriving.volume.name());
   return code;
 }
 

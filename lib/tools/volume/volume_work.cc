@@ -23,7 +23,7 @@ bool lists_on_terminal(const WorkOptions& options) {
 }
 }  // namespace
 
-// Nothing else goes on in the process before the volume is attached, so the calls may wait.
+// The call may wait: it is made only before the work begins, or while its writes wait too.
 FitCheck fit_check(cli::Remote& remote, const std::string& volume, LeastBytes least_bytes) {
   const auto ask = [&remote, volume]() -> Task<Result<api::SpIncomingSpace::Answer>> {
     return remote.call(api::SpIncomingSpace{volume});
@@ -61,9 +61,8 @@ Result<std::unique_ptr<VolumeWork>> VolumeWork::start(cli::Daemon& daemon,
     return work;
   }
   raw->checking_.add(check_fit(daemon.host().reactor, raw->options_.fit),
-                     [raw, standalone, begin](const Result<client::Writer>& writer) mutable {
-                       if (!writer.ok()) return raw->end(writer.error());
-                       standalone.writer = *writer;
+                     [raw, standalone, begin](const Status& fits) mutable {
+                       if (!fits.ok()) return raw->end(fits);
                        raw->attach(std::move(standalone), std::move(begin));
                      });
   return work;
@@ -81,6 +80,9 @@ void VolumeWork::attach(client::StandaloneOptions standalone, Begin begin) {
         });
         if (cli::progress_wanted() && !lists_on_terminal(options_)) show(0);
         watch();
+        if (options_.fit.ask)
+          checking_.add(
+              pass_negligible_trash(host().reactor, attached_->volume(), options_.fit.ask));
         (*begin)(*attached_);
       });
 }

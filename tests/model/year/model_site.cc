@@ -101,8 +101,7 @@ class ModelHome final : public sites::Home {
   int64_t now_s() const override { return calendar_.now_s(); }
   bool holds(VolumeId /*volume*/) const override { return false; }
   bool holds_any() const override { return false; }
-  Task<Result<std::unique_ptr<sites::Attached>>> attach(VolumeId volume, map::Rights,
-                                                        client::Writer) override {
+  Task<Result<std::unique_ptr<sites::Attached>>> attach(VolumeId volume, map::Rights) override {
     SP_AWAIT_DONE(io::next_turn(host().reactor));
     if (row(volume) == nullptr) co_return Error(Code::not_found, "it is deleted");
     co_return std::make_unique<StampDevice>(host(), cluster_, volume);

@@ -255,16 +255,16 @@ TEST_CASE_FIXTURE(RoomBench, "a move that has ceased to fit waits, and gives bac
   CHECK(allowance("a").error().code() == Code::no_space);
 }
 
-TEST_CASE_FIXTURE(RoomBench, "a move empties no trash, unless it is forced") {
+TEST_CASE_FIXTURE(RoomBench, "a move that would empty the trash is refused, or else it ends") {
   fill("a", "t", 380);
   fill("old", "small", 340);
   stored->usage.alone[member.named("old")] = 4000 * mib;  // the map has disks of 1 TiB
   post("VolumeDelete/old");
   CHECK(mentions(call("POST", "SpVolumeMove/a", R"({"template":"small"})"), "empty the trash"));
-  SUBCASE("that of a driver waits") {
+  SUBCASE("that of a driver") {
     careful = false;
     post("VolumeUpdate/a", R"({"template":"small"})");
-    CHECK_FALSE(allowance("a").ok());
+    CHECK(allowance("a").ok());
   }
   SUBCASE("forced") {
     post("SpVolumeMove/a", R"({"template":"small","force":true})");
