@@ -24,13 +24,13 @@ Buffer block_after(const OrderedWrite& write, const RecentBlocks::Key& block) {
       write.data.bytes().subspan(index * limits::block_bytes, limits::block_bytes));
 }
 
-void merge_into_request(const Buffer& base, ClientRequest& request) {
+void merge_into_request(const Buffer& base, ClientRequest& request, bool keeps_block) {
   const Patch& patch = *request.patch;
   const Buffer merged = Buffer::copy_of(base.bytes());
   for (const BlockPart part : patch.parts.list)
     std::memcpy(merged.data() + part.offset, patch.given.data() + part.offset, part.size);
   wire::WriteRequest& write = request.write;
-  write.discard = !patch.parts.stores_zeros &&
+  write.discard = !patch.parts.stores_zeros && !keeps_block &&
                   std::ranges::all_of(merged.bytes(), [](std::byte b) { return b == std::byte{}; });
   write.crcs.clear();
   if (!write.discard) write.crcs.push_back(crc64(merged.bytes()));
@@ -62,7 +62,11 @@ bool Primary::apply_patch(ClientRequest& request) {
   std::shared_ptr<PatchBase>& base = request.patch->base;
   if (!base || base->is_void || base->block != block) base = patch_base(block);
   if (base->content) {
-    merge_into_request(base->content, request);
+    // A host that clears its lock on a full disk must be able to take it again.
+    DiskId full = 0;
+    const bool keeps_block = room_for(1, full, Use::growth) != Space::Answer::enough &&
+                             layers_->content().plain(block.first, block.second, 1).any();
+    merge_into_request(base->content, request, keeps_block);
     if (request.data) context_.recent_blocks.put(block, request.data);
     return true;
   }

@@ -48,6 +48,22 @@ struct SectorWriter {
   size_t open = 0;
 };
 
+TEST_CASE("on a full disk, a sector that was cleared can be written again") {
+  ClusterOptions options = quiet();
+  options.disk_bytes = options.volume_bytes = 96U << 20;
+  options.small_disk = 1;
+  options.small_disk_bytes = 40U << 20;
+  Rig rig(options);
+  SectorWriter writer(rig, 0);
+  writer.write(3, 7);
+  uint64_t end = 1;
+  while (rig.write(end, 1).ok()) ++end;
+  writer.write(3, 0);
+  CHECK_FALSE(rig.write(end, 1).ok());
+  writer.write(3, 8);
+  CHECK_EQ(writer.read(3), 8);
+}
+
 TEST_CASE("an append of one sector is one request, and the primary reads each block once") {
   for (const bool direct : {false, true}) {
     ClusterOptions options = quiet();
