@@ -51,8 +51,12 @@ Marks::Marks(uint64_t blocks_total, uint32_t servers)
 uint64_t Marks::of(Use use) const {
   const uint64_t incoming = percent_of(total_, limits::fill_percent_incoming) - lowered_;
   switch (use) {
-    case Use::incoming_beside_trash:
-      return std::min(incoming, percent_of(total_, limits::fill_percent_beside_trash));
+    case Use::incoming_beside_trash: {
+      // One more write of each server must not reach the next percent, which empties the trash.
+      const uint64_t late =
+          std::min(left_of(servers_ * limits::io_blocks_max + 2, total_ / 100), total_ / 25);
+      return std::min(incoming, percent_of(total_, limits::fill_percent_beside_trash) - late);
+    }
     case Use::incoming: return incoming;
     case Use::growth: return total_ - headroom_;
     case Use::rewrite: return total_ - headroom_ * 8 / 10;
@@ -88,6 +92,9 @@ uint64_t Marks::room(const wire::DiskFill& fill, Use use) const {
 
 uint64_t Marks::room_for_each(const wire::DiskFill& fill, Use use) const {
   const uint64_t all = left(fill, use);
+  if (use == Use::incoming_beside_trash && all < 2 * servers_ * limits::space_under_way_blocks)
+    return std::min(all / servers_,
+                    std::max<uint64_t>(limits::io_blocks_max, left_of(total_ / 100, 2) / servers_));
   // The disk's own server may take all that is left, and the others must still fit above the mark.
   const uint64_t shared = use > Use::growth ? std::min(all, total_ - of(use)) : all;
   return std::clamp(shared / servers_, least_part(all, use),

@@ -18,10 +18,10 @@ constexpr DiskId disk = 7;
 struct Filling {
   struct Server {
     Space space;
-    std::deque<uint64_t> sent;                          // blocks of each write
+    std::deque<uint64_t> sent;  // blocks of each write
     std::deque<std::pair<uint64_t, wire::DiskFill>>
-        answers;                                        // blocks of a write, and what was told
-    std::deque<uint64_t> unsent;                        // ordered while there is no connection
+        answers;                  // blocks of a write, and what was told
+    std::deque<uint64_t> unsent;  // ordered while there is no connection
   };
 
   Filling(uint64_t seed, uint64_t blocks, size_t count) : random(seed), servers(count) {
@@ -112,6 +112,19 @@ Space::Answer answer_at(const wire::DiskFill& fill, Use use) {
   const Space::Wish wish{use, 1, other_servers};
   CHECK_EQ(space.room(disk, wish, {}), Space::room_on_own(fill, wish));
   return space.room(disk, wish, {});
+}
+
+TEST_CASE("incoming work of all servers at once stays below the fill that empties the trash") {
+  for (const uint64_t total : {28'000, 60'000, 250'000, 10'000'000}) {
+    const Marks marks(total, 2);
+    for (const uint64_t left : {300, 2000, 8000}) {
+      const uint64_t mark = marks.of(Use::incoming_beside_trash);
+      const wire::DiskFill told{
+          .blocks_total = total, .blocks_used = mark - left, .objects_total = 4096};
+      const uint64_t reached = mark + 2 * marks.room_for_each(told, Use::incoming_beside_trash);
+      CHECK_LT(reached * 100 / total, limits::fill_percent_warning);
+    }
+  }
 }
 
 TEST_CASE("each kind of write stops at its own mark") {
