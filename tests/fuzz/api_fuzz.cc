@@ -9,6 +9,7 @@
 
 #include "api/value.h"
 #include "backup/volumecare/site_config.h"
+#include "cluster/map/outdated_disks.h"
 #include "cluster/map/system_rules.h"
 #include "cluster/wire/memory_key_store.h"
 #include "fuzz/parsers.h"
@@ -105,6 +106,15 @@ std::shared_ptr<wire::KeyStore> lose_secret_key(map::Map& map) {
   return node_keys;
 }
 
+void damage_all_logs(map::Map& map) {
+  map.cluster.feature_level = map::level_of_outdated_disks;
+  for (auto& [id, disk] : map.disks) {
+    disk.up = false;
+    map.services.at(disk.server).start_id = 1;
+    map.disk_care[id] = {.disk = id, .outdated_in = 1};
+  }
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -124,6 +134,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   options.keep_deleted = std::chrono::hours(1);
   if (input.starts_with("POST SpSecretKeyRecover"))
     options.access.node_keys = lose_secret_key(bench.member.row);
+  if (input.starts_with("POST SpOutdatedAccept")) damage_all_logs(bench.member.row);
   if (input.starts_with("GET SpSystem")) {
     bench.member.row.node_keys = {{1, {.node = 1, .key = std::string(128, 'a')}}};
     bench.member.row.shadows["twice"] = {"twice", 0xb0};
