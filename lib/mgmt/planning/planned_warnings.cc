@@ -114,7 +114,17 @@ void planned_warnings(const map::Map& map, const std::vector<member::ServiceRepo
     const std::string rest =
         fmt::format("{}, {} are left there", sets_and_columns(left.sets, left.columns),
                     format_size(left.bytes));
-    if (left.empty() && !map.disk_serves(id))
+    const auto is_rebuilt = [&map](const auto& row) {
+      return !row.second.recovering.empty() &&
+             row.second.acting.size() < map.groups.at(row.first.group).copies;
+    };
+    if (left.empty() && !map.disk_serves(id) && std::ranges::any_of(map.sets, is_rebuilt))
+      findings.note(
+          FindingCode::disk_drained,
+          fmt::format(
+              "{} is away, and copies are still being rebuilt; after that: sp-disk forget {} {}",
+              who, id, id));
+    else if (left.empty() && !map.disk_serves(id))
       findings.note(FindingCode::disk_drained,
                     fmt::format("{} was drained and is away: sp-disk forget {} {}", who, id, id));
     else if (left.empty())

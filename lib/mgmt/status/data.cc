@@ -102,7 +102,7 @@ class SetTroubles {
   void find(Findings& findings) const {
     if (!waiting_.sets.empty()) say(waiting_, "waits for " + disks_text(waiting_.disks), findings);
     if (!lone_.sets.empty()) say(lone_, "no copy is up", findings);
-    if (!soon_.sets.empty()) say(soon_, "its primary makes the copies agree", findings);
+    if (!soon_.sets.empty()) say(soon_, "the primary makes the copies agree", findings);
     std::vector<std::string> damaged;
     for (const DiskId disk : map::disks_to_accept(map_)) damaged.push_back(std::to_string(disk));
     if (damaged.empty()) return;
@@ -120,7 +120,8 @@ class SetTroubles {
     findings.critical(
         FindingCode::sets_down,
         fmt::format("{} do{} not serve: {}{}{}", count_text(count), count == 1 ? "es" : "",
-                    count == 1 ? "" : "each ", why, volumes_of_sets(map_, troubled.sets)));
+                    count == 1 || &troubled != &waiting_ ? "" : "each ", why,
+                    volumes_of_sets(map_, troubled.sets)));
   }
   const map::Map& map_;
   Troubled waiting_, lone_, soon_;
@@ -219,11 +220,18 @@ std::string resync_text(const map::Map& map, const Reports& reports,
   }
   if (disks.empty()) return "";
   uint64_t objects = 0;
-  for (const auto& service : reports)
+  std::set<DiskId> full;
+  for (const auto& service : reports) {
     for (const wire::TaskReport& task : service.report.tasks)
       if (disks.contains(task.disk)) objects += task.objects_all - task.objects_completed;
-  return fmt::format("; a resync of {} is running, with {} and at least {} objects of 4 MiB left",
-                     disks_text(disks), count_text(count), objects);
+    for (const wire::DiskReport& disk : service.report.disks)
+      if (disks.contains(disk.disk) &&
+          disk.blocks_used * 100 > disk.blocks_total * (limits::fill_percent_critical + 1))
+        full.insert(disk.disk);
+  }
+  return fmt::format("; a resync of {} {}, with {} and at least {} objects of 4 MiB left",
+                     disks_text(full.empty() ? disks : full),
+                     full.empty() ? "is running" : "needs free space", count_text(count), objects);
 }
 
 // Only a server knows whether a permission is from an earlier failure, and so has ended.

@@ -1,4 +1,5 @@
 #include <doctest/doctest.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 
@@ -449,6 +450,29 @@ TEST_CASE("the summary of health says what is wrong and how badly") {
   };
   CHECK(says("disk 100 is 95 % full and takes no writes"));
   CHECK(says("what frees how much space: run sp-volume space"));
+}
+
+TEST_CASE("writes that wait name the resync, what is left of it, and its lack of space") {
+  Bench bench;
+  map::DiskSet& set = bench.member.row.sets.begin()->second;
+  const DiskId disk = set.acting.back();
+  set.acting.resize(1);
+  set.activated = true;
+  set.recovering = {disk};
+  for (const uint64_t used : {50, 97}) {
+    bench.member.report_list = {
+        {.service = {ServiceKind::server, 1, 1},
+         .report = {.disks = {{.disk = disk, .blocks_total = 100, .blocks_used = used}},
+                    .tasks = {{.disk = disk, .objects_all = 9, .objects_completed = 2}}}}};
+    const Value status = bench.data("GET", "SpStatus");
+    std::string texts;
+    for (const Value& warning : status["warnings"].elements())
+      texts += warning["text"].text_or_empty();
+    CAPTURE(texts);
+    CHECK(texts.find(fmt::format("a resync of disk {} {}, with 1 disk set and at least 7 objects",
+                                 disk, used == 50 ? "is running" : "needs free space")) !=
+          std::string::npos);
+  }
 }
 
 TEST_CASE("who is not the active one any more does not say that a change was made") {
