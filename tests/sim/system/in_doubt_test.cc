@@ -5,6 +5,29 @@
 namespace sp::sim {
 namespace {
 
+// The disks of the source store nothing from the hand-over on, so their state lacks it.
+void end_source_after_arrival(SystemRig& rig, size_t source, size_t to, const std::string& id) {
+  const auto is_handed_over = [&] {
+    return std::ranges::any_of(rig.map(source).departures,
+                               [](const auto& row) { return !row.second.is_open(); });
+  };
+  const auto set_disks = [&](const io::SimDiskOptions& options) {
+    for (const Cluster::Node& node : rig.member(source).nodes) {
+      if (!node.server) continue;
+      for (const std::string& path : node.server->paths)
+        rig.world().disks().set_options(path, options);
+    }
+  };
+  REQUIRE(rig.world().run_until(is_handed_over, std::chrono::minutes(1)));
+  set_disks({.latency_base = std::chrono::minutes(1),
+             .crash_keep = 0,
+             .crash_tear = 0,
+             .crash_garbage = 0});
+  rig.until([&] { return rig.row_in(to, id) != nullptr; });
+  rig.end_member(source);
+  set_disks(rig.member(source).setup.world.disk);
+}
+
 TEST_CASE("a volume in doubt accepts no change that its owner would not get") {
   SystemRig rig(9, 2);
   TargetServices services(rig.member(0), {{map::Protocol::iscsi}, 3, 1});
@@ -14,8 +37,7 @@ TEST_CASE("a volume in doubt accepts no change that its owner would not get") {
   const std::string other_id = rig.create(0, "other");
   SystemRig::ok(rig.post(0, "VolumeSnapshot/other", R"({"name":"staying"})"));
   SystemRig::ok(rig.move(0, disk.id, 1));
-  rig.until([&] { return rig.row_in(1, disk.id) != nullptr; });
-  rig.end_member(0);
+  end_source_after_arrival(rig, 0, 1, disk.id);
   rig.goes_on(disk);
   rig.net.lost_steps = {"move"};
   REQUIRE_EQ(rebuild_stopped(rig.member(0), 9), "");
@@ -72,8 +94,7 @@ TEST_CASE("a detach that waits for the end of a doubt does not call its volume m
   const auto disk = rig.use(1, rig.create(0, "disk"));
   rig.verify(disk);
   SystemRig::ok(rig.move(0, disk.id, 1));
-  rig.until([&] { return rig.row_in(1, disk.id) != nullptr; });
-  rig.end_member(0);
+  end_source_after_arrival(rig, 0, 1, disk.id);
   rig.net.lost_steps = {"move"};
   REQUIRE_EQ(rebuild_stopped(rig.member(0), 9), "");
   rig.pass(std::chrono::seconds(5));
@@ -91,8 +112,7 @@ TEST_CASE("the snapshots of a volume in doubt leave nothing in the source") {
   const auto disk = rig.use(1, rig.create(0, "disk"));
   const auto taken = rig.snapshot(0, disk);
   SystemRig::ok(rig.move(0, disk.id, 1));
-  rig.until([&] { return rig.row_in(1, disk.id) != nullptr; });
-  rig.end_member(0);
+  end_source_after_arrival(rig, 0, 1, disk.id);
   SUBCASE("the doubt lasts") { rig.net.lost_steps = {"move"}; }
   SUBCASE("the destination has deleted one") {
     rig.net.lost_steps = {"moved"};
@@ -123,11 +143,12 @@ TEST_CASE("no new service answers the hosts of an export while its volume is in 
   }
   rig.net.lost_steps = {"exports"};
   SystemRig::ok(rig.move(source, exporter.id, 2));
-  rig.until([&] {
-    return has_arrived ? rig.row_in(2, exporter.id) != nullptr
-                       : rig.is_in_phase(source, map::DeparturePhase::held);
-  });
-  rig.end_member(source);
+  if (has_arrived) {
+    end_source_after_arrival(rig, source, 2, exporter.id);
+  } else {
+    rig.until([&] { return rig.is_in_phase(source, map::DeparturePhase::held); });
+    rig.end_member(source);
+  }
   rig.net.lost_steps = {"move"};
   REQUIRE_EQ(rebuild_stopped(rig.member(source), 28), "");
   rig.until(
