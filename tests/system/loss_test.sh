@@ -58,8 +58,8 @@ refuses() {
   if [ "$status" -ne 5 ] || ! grep -q "$3" "$dir/said"; then fail "$1 is received on lost data: $status, $(cat "$dir/said")"; fi
 }
 refuses copy "$dir/difference" 'send the snapshot in full'
-refuses begun "$dir/full" 'sp-volume delete begun.receiving'
-sp-volume delete begun.receiving begun.receiving >/dev/null
+refuses begun "$dir/full" 'sp-volume delete begun.receiving begun.receiving --now'
+sp-volume delete begun.receiving begun.receiving --now >/dev/null
 sp-snap receive begun <"$dir/full" >/dev/null
 sp-volume export begun - | cmp - "$dir/content" || fail "a stream that began again is not whole"
 

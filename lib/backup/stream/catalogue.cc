@@ -91,7 +91,7 @@ Status check_nothing_lost(const std::string& name, const api::Value& volume) {
   return Error(
       Code::refused,
       fmt::format("what has arrived of '{0}' is older than a loss of data in its template: "
-                  "send it in full after 'sp-volume delete {1} {1}'",
+                  "send it in full after 'sp-volume delete {1} {1} --now'",
                   name, landing_name(name)));
 }
 
@@ -131,14 +131,14 @@ Result<Landing> land(const Head& head, const std::string& name, const api::Value
   if (token->snapshot != head.snapshot || token->base != head.base)
     return refuse(
         fmt::format("'{0}' was begun with another stream, of snapshot {1}: go on with "
-                    "that one, or begin anew after 'sp-volume delete {2} {2}'",
+                    "that one, or begin anew after 'sp-volume delete {2} {2} --now'",
                     name, token->snapshot, landing_name(name)));
   SP_CHECK(check_nothing_lost(name, volume));
   if (token->offset > 0 &&
       static_cast<uint64_t>(volume["size"].integer_or_zero()) != head.size_bytes)
     return refuse(
         fmt::format("the volume '{0}' was resized since it received its first part: begin again "
-                    "after 'sp-volume delete {0} {0}'",
+                    "after 'sp-volume delete {0} {0} --now'",
                     landing_name(name)));
   if (head.start > token->offset)
     return refuse(

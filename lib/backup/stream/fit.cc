@@ -19,7 +19,7 @@ constexpr int fit_looks_max = 5;  // without a gain of free space
 Error does_not_fit(const api::SpIncomingSpace::Answer& space, uint64_t bytes) {
   const uint64_t free = space.free_bytes.value_or(0);
   const std::string trash = space.free_without_trash_bytes > free
-                                ? fmt::format(" (at least {} if you empty the trash)",
+                                ? fmt::format(" (without the trash: {}, and what it frees)",
                                               format_size(space.free_without_trash_bytes))
                                 : "";
   return {Code::no_space,
