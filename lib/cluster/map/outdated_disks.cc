@@ -22,6 +22,15 @@ bool needs_acceptance(const Map& map, const DiskSet& set) {
   return std::ranges::any_of(set.base, waits) && std::ranges::all_of(set.base, is_here);
 }
 
+bool is_last_intact_copy(const Map& map, const DiskSet& set, DiskId disk) {
+  const auto is_intact = [&map](DiskId one) {
+    const auto care = map.disk_care.find(one);
+    return care == map.disk_care.end() || care->second.outdated_in == 0;
+  };
+  return set.base.size() > 1 && std::ranges::count(set.base, disk) != 0 && is_intact(disk) &&
+         std::ranges::count_if(set.base, is_intact) == 1;
+}
+
 std::vector<DiskId> disks_to_accept(const Map& map) {
   std::vector<DiskId> disks;
   for (const auto& [id, care] : map.disk_care) {

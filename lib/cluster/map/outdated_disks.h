@@ -13,6 +13,8 @@ constexpr uint32_t level_of_outdated_disks = 11;
 bool is_outdated(const Map& map, DiskId disk);
 // The set waits for an outdated disk, and for no other disk, which might have all of its data.
 bool needs_acceptance(const Map& map, const DiskSet& set);
+// The rest of base has reported damaged metadata, whether or not its servers still run.
+bool is_last_intact_copy(const Map& map, const DiskSet& set, DiskId disk);
 // The outdated disks for which AcceptOutdated would change something.
 std::vector<DiskId> disks_to_accept(const Map& map);
 // A band of the disk cannot be read without it.

@@ -59,6 +59,16 @@ SetEvent accept_loss_keeping_any(const DiskSet& set, DiskId disk, DiskId keep, c
   return event;
 }
 
+// These sets then wait for AcceptOutdated, which records the loss.
+void leave_to_damaged_copies(Draft& draft, const AcceptLoss& command, const DiskUp& up) {
+  std::vector<DiskSet> changed;
+  for (const auto& [id, set] : draft.map().sets)
+    if ((command.group == 0 || id.group == command.group) &&
+        is_last_intact_copy(draft.map(), set, command.disk))
+      changed.push_back(forget(set, command.disk, up).set);
+  for (const DiskSet& set : changed) draft.edit<DiskSet>(set.id) = set;
+}
+
 }  // namespace
 
 Status apply_one(Draft& draft, const AcceptLoss& command) {
@@ -87,6 +97,7 @@ Status apply_one(Draft& draft, const AcceptLoss& command) {
   }
   lose_columns(draft, command.disk, command.group);
   leave_placement(draft, command.disk);
+  leave_to_damaged_copies(draft, command, up);
   std::vector<DiskSet> changed;
   for (const auto& [id, set] : draft.map().sets) {
     if (command.group != 0 && id.group != command.group) continue;
@@ -133,10 +144,10 @@ Status apply_one(Draft& draft, const AcceptOutdated& command) {
   const Map& map = draft.map();
   const std::vector<DiskId> disks = disks_to_accept(map);
   if (disks.empty())
-    return Error(
-        Code::refused,
-        "no data waits only for disks with damaged metadata. If sp-status names other "
-        "disks that are down, bring them back first, or give them up with 'sp-disk forget'");
+    return Error(Code::refused,
+                 "no data waits only for disks with damaged metadata. If sp-status names other "
+                 "disks that are down, bring them back first, or give them up with 'sp-disk forget "
+                 "--accept-loss'");
   std::vector<DiskSet> sets;
   for (const auto& [id, set] : map.sets)
     if (needs_acceptance(map, set)) sets.push_back(set);

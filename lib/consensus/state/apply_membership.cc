@@ -3,6 +3,7 @@
 
 #include "cluster/map/disk_rules.h"
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/outdated_disks.h"
 #include "cluster/map/set_rules.h"
 #include "cluster/map/target_rules.h"
 #include "consensus/state/apply.h"
@@ -357,6 +358,11 @@ Status apply_one(Draft& draft, const ForgetDisk& command) {
     const bool in_base = std::find(set.base.begin(), set.base.end(), id) != set.base.end();
     const bool in_target = std::find(set.target.begin(), set.target.end(), id) != set.target.end();
     if (!in_base && !in_target) continue;
+    if (is_last_intact_copy(draft.map(), set, id))
+      return Error(Code::refused, disk_text(id) + " has the only intact copy of " + text(set_id) +
+                                      ", because the others have damaged metadata: bring the disk "
+                                      "back. If it is gone permanently, use 'sp-disk forget "
+                                      "--accept-loss', and then 'sp-disk accept-outdated'");
     const DiskSet staying = with_copy_staying(draft.map(), set, id, up);
     SetEvent event = forget(staying, id, up);
     if (!event.changed && (in_base || staying.target == set.target))

@@ -5,6 +5,7 @@
 #include "cluster/map/band_rules.h"
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/group_placement.h"
+#include "cluster/map/outdated_disks.h"
 #include "cluster/map/set_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
@@ -132,7 +133,8 @@ std::string replace_disk(Draft& draft, DiskId disk) {
   uint32_t lost_count = 0;
   for (const DiskSet* const set : draft.sets_on({disk})) {
     SetEvent event = replaced(*set, disk, up);
-    if (std::find(event.set.base.begin(), event.set.base.end(), disk) != event.set.base.end()) {
+    if (std::find(event.set.base.begin(), event.set.base.end(), disk) != event.set.base.end() ||
+        is_last_intact_copy(draft.map(), *set, disk)) {
       if (lost_count++ == 0) lost = set->id;
     } else if (event.changed) {
       changed.push_back(std::move(event.set));

@@ -15,12 +15,13 @@ namespace {
 
 constexpr size_t ranges_listed_max = 10'000;
 
-// Those that have their only copy there, and those whose coded blocks could not be computed any
-// more.
+// Those that have their only intact copy there, and those whose coded blocks could not be computed
+// any more.
 std::set<SetId> sets_lost_with(const map::Map& map, DiskId disk) {
   std::set<SetId> sets;
   for (const auto& [id, set] : map.sets)
-    if (set.base == std::vector<DiskId>{disk}) sets.insert(id);
+    if (set.base == std::vector<DiskId>{disk} || map::is_last_intact_copy(map, set, disk))
+      sets.insert(id);
   for (const SetId id : map::bands_lost_with(map, disk)) {
     const map::Band& band = map.bands.at(id);
     const uint32_t k = map::data_columns(band);
@@ -42,7 +43,7 @@ SharedLoss loss_shared_with(const map::Map& map, DiskId disk) {
   SharedLoss loss;
   for (const auto& [id, set] : map.sets) {
     if (set.base.size() < 2 || std::ranges::count(set.base, disk) == 0 ||
-        !std::ranges::all_of(set.base, is_gone))
+        !std::ranges::all_of(set.base, is_gone) || map::is_last_intact_copy(map, set, disk))
       continue;
     loss.sets.insert(id);
     loss.disks.insert(set.base.begin(), set.base.end());

@@ -148,3 +148,23 @@ TEST_CASE("outdated copies are accepted only when no disk that is down may have 
   CHECK_EQ(world.set().base, std::vector<DiskId>{before.base[1]});
   CHECK_EQ(world.map().losses.at(before.id).kept, before.base[1]);
 }
+
+TEST_CASE("the last copy with intact metadata is given up only with its loss accepted") {
+  World world;
+  world.done(RaiseFeatureLevel{level_of_outdated_disks});
+  const std::vector<DiskId> base = world.set().base;
+  const auto start_of = [&](DiskId disk) { return world.map().server_of(disk)->start_id; };
+  for (const auto& [disk, row] : std::map(world.map().disks))
+    world.done(DiskFailed{disk, start_of(disk), "damaged"});
+  for (const DiskId disk : {base[0], base[1]}) world.done(NoteOutdated{disk, start_of(disk)});
+  world.refused(ForgetDisk{base[2]}, Code::refused, "only intact copy");
+  Disk another = world.map().disks.at(base[2]);
+  ++another.uuid;
+  world.refused(DiskReturned{another, start_of(base[2])}, Code::refused,
+                "bring the right one back");
+  world.done(AcceptLoss{base[2], 0, now, 0});
+  world.done(ForgetDisk{base[2]});
+  CHECK(world.map().losses.empty());
+  CHECK(needs_acceptance(world.map(), world.set()));
+  world.done(AcceptOutdated{now});
+}
