@@ -142,7 +142,7 @@ Status Drill::lost_log_pages() {
                               : way == Way::forgetful_rest ? 2
                                                            : 3);
   for (size_t i = 0; i < pages.size(); ++i) {
-    const bool discards = !needs_acceptance && draws_.below(3) == 0;
+    const bool discards = way != Way::forgetful_rest && draws_.below(3) == 0;
     SP_TRY(pages[i], log_page_of_change(disks_[i], nth_block(22 + i), discards));
   }
   SP_CHECK(fill(4));

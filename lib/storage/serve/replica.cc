@@ -9,6 +9,7 @@
 #include "storage/serve/inspect.h"
 #include "storage/serve/records.h"
 #include "storage/serve/trace.h"
+#include "storage/store/damage.h"
 
 namespace sp::serve {
 
@@ -163,6 +164,9 @@ void Replica::begin_now() {
     if (!record->recovering || SP_PLANTED_BUG(serve_live_writes_complete))
       complete_to = std::max(complete_to, store_.decided_to(set_));
   }
+  // They were kept for upkeep/gatherer.h, and must not keep a block of the primary out.
+  if (record && store::is_outdated(*record))
+    store_.forget_tombstones(set_, Version(record->epoch, 0));
   // Decisions are remembered lazily, complete_to at once: what it vouches for may be found
   // undecided after a crash, and is not to be dropped.
   if (complete_to > store_.decided_to(set_)) store_.decide(set_, complete_to);

@@ -1,8 +1,11 @@
 // Disks that have damaged metadata, and what other servers ask about copies. Lost pages of a slot
 // table are restored if possible (upkeep/table_restorer.h). Otherwise, and after other damage, the
 // disk returns with outdated copies (upkeep/demoter.h).
+#include "cluster/map/outdated_disks.h"
+#include "storage/serve/records.h"
 #include "storage/serve/repair.h"
 #include "storage/server/server_impl.h"
+#include "storage/store/discards.h"
 
 namespace sp::server {
 
@@ -124,6 +127,10 @@ void ServerImpl::answer_inspection(const wire::InspectCopy& request,
     LocalDisk* const disk = context_.disk(request.disk);
     body.is_complete = body.is_complete && row != nullptr && is_in_row(*row, request.disk) &&
                        (disk == nullptr || !disk->replica(host_, request.set).is_changing());
+    if (disk != nullptr && request.what == wire::Inspection::blocks &&
+        map::is_accepted_source(context_.map(), request.set, request.disk))
+      for (const store::WriteRecord& discard : store::known_discards(*disk->store, request.object))
+        body.undecided.push_back(serve::to_wire(discard));
     reply(body, {});
   };
   if (LocalDisk* const disk = context_.disk(request.disk); disk && disk->uuid == request.uuid) {

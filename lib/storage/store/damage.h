@@ -68,11 +68,11 @@ struct Rewrite {
   std::vector<SetId> sets;                        // get a record even if nothing of them is left
   std::function<SetId(SetId, ObjectId)> set_of;   // from any set that has had the object
   std::function<SetRecord(SetRecord)> record_of;  // from the one found; its epoch is 0 if none was
-  std::function<bool(SetId)> decides_all;         // else undecided writes stay so
+  std::function<bool(SetId)> decides_all;         // and keeps its tombstones
 };
 // Makes what a store shows that was opened with Tolerance::all its intact content, durably. It
-// forgets orphans, tombstones and operations. The store has to be opened again afterwards. After a
-// crash, the disk is either rewritten or has a damaged log.
+// forgets orphans, other tombstones and operations. The store has to be opened again afterwards.
+// After a crash, the disk is either rewritten or has a damaged log.
 void rewrite(Store& store, const Rewrite& how, io::DiskDone done);
 
 }  // namespace sp::store

@@ -37,7 +37,7 @@ void correct_sets(State& state, const Rewrite& how, uint64_t tail) {
   for (const SetId id : how.sets) state.set(id);
   for (auto& [id, set] : state.sets()) {
     state.decide(id, std::max(set.decided, how.decides_all(id) ? newest_ordered(set) : Version()));
-    state.forget(id, Version::from_packed(UINT64_MAX));
+    if (!how.decides_all(id)) state.forget(id, Version::from_packed(UINT64_MAX));
     set.operations.clear();
     state.put_set(how.record_of(set.record.value_or(SetRecord{.set = id})), tail);
   }

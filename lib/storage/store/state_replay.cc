@@ -194,6 +194,10 @@ Status State::replay(const Record& record, uint64_t lsn) {
       break;
     case RecordKind::forget: {
       const auto body = record.head<SetVersionBody>();
+      // Another damaged copy may have lost these discards. Columns forget all to reuse objects.
+      if (has_gaps_ && body.version != UINT64_MAX &&
+          tombstone_bytes_ < superblock_.layout.log_bytes / limits::tombstones_log_divisor / 2)
+        break;
       forget(SetId::from_packed(body.set), Version::from_packed(body.version));
       break;
     }

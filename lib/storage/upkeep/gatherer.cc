@@ -62,6 +62,7 @@ void Gatherer::go_on() {
       return rest("disk " + std::to_string(source) + " is down");
   if (!unlisted_.empty()) return list_objects();
   if (!unasked_.empty()) return list_blocks();
+  if (!discards_.empty()) return apply_discard();
   if (!choices_.empty()) return try_offer();
   if (objects_.empty()) return complete();
   object_ = objects_.extract(objects_.begin()).value();
@@ -123,6 +124,7 @@ void Gatherer::list_blocks() {
       choices_[block.block].offers.push_back({unasked_.back(), block});
       if (unasked_.back() == disk_->id) choices_[block.block].own = block.version;
     }
+    discards_.insert(discards_.end(), reply->undecided.begin(), reply->undecided.end());
     unasked_.pop_back();
     if (unasked_.empty()) drop_agreed();
     go_on();
@@ -131,10 +133,44 @@ void Gatherer::list_blocks() {
           lifetime_.guard(listed));
 }
 
+// Only those discards remain that our own disk has missed.
+void Gatherer::drop_discarded() {
+  for (const wire::CopyRecord& discard : std::exchange(discards_, {})) {
+    newest_ = std::max(newest_, discard.version);
+    bool is_missed = false;
+    for (auto at = choices_.lower_bound(discard.first_block);
+         at != choices_.end() && at->first < discard.first_block + discard.block_count; ++at) {
+      Choice& choice = at->second;
+      std::erase_if(choice.offers,
+                    [&](const Offer& one) { return one.block.version <= discard.version; });
+      if (choice.own.is_zero() || choice.own > discard.version) continue;
+      choice.own = {};
+      is_missed = true;
+    }
+    if (is_missed) discards_.push_back(discard);
+  }
+  std::erase_if(choices_, [](const auto& row) { return row.second.offers.empty(); });
+}
+
+void Gatherer::apply_discard() {
+  const wire::CopyRecord& discard = discards_.back();
+  store::ObjectState state{object_, set_, discard.version, {}};
+  for (uint16_t number = 0; number < limits::blocks_per_object; ++number)
+    if (number < discard.first_block || number >= discard.first_block + discard.block_count)
+      state.blocks.push_back({number, discard.version, 0});
+  const auto applied = [this](const Status& status) {
+    if (!status.ok()) return rest(status.error().message());
+    discards_.pop_back();
+    go_on();
+  };
+  disk_->store->apply_recovered(state, {}, {}, {}, lifetime_.guard(applied));
+}
+
 void Gatherer::drop_agreed() {
   for (auto& [block, choice] : choices_) choice.lacking = sources_.size() - choice.offers.size();
   if (const auto writes = undecided_.extract(object_))
     for (const Offer& offer : writes.mapped()) choices_[offer.block.block].offers.push_back(offer);
+  drop_discarded();
   for (auto& [block, choice] : choices_)
     std::ranges::stable_sort(choice.offers, {}, [](const Offer& one) { return one.block.version; });
   std::erase_if(choices_, [](const auto& row) {

@@ -1,5 +1,6 @@
 // Gatherer: after map::AcceptOutdated, gives the copy of a set that is to serve the newest intact
 // version of each block that any of map::Loss::sources has. It then marks the copy as complete.
+// A discard that any source remembers removes all older versions.
 // A block that two sources lack and none has intact was discarded, and its slot was used again.
 //
 // Invariant: the set has no primary until then, so no source changes. It waits for each source that
@@ -42,7 +43,9 @@ class Gatherer {
   void list_objects();
   void list_undecided();
   void list_blocks();
+  void drop_discarded();
   void drop_agreed();
+  void apply_discard();
   void try_offer();
   enum class Fate : uint8_t { taken, lost, removed };
   void apply(Fate fate, const wire::RecoverBlock& block, const Buffer& data = {});
@@ -59,8 +62,9 @@ class Gatherer {
   std::vector<DiskId> unlisted_;
   std::set<ObjectId> objects_;
   std::map<ObjectId, std::vector<Offer>> undecided_;
-  std::vector<DiskId> unasked_;         // for the blocks of object_
-  std::map<uint16_t, Choice> choices_;  // of object_
+  std::vector<DiskId> unasked_;             // for the blocks of object_
+  std::map<uint16_t, Choice> choices_;      // of object_
+  std::vector<wire::CopyRecord> discards_;  // of object_
   ObjectId cursor_, object_;
   Version newest_;
   bool is_working_ = false;
