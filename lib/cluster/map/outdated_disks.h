@@ -20,8 +20,8 @@ std::vector<DiskId> disks_to_accept(const Map& map);
 // A band of the disk cannot be read without it.
 bool has_needed_column(const Map& map, DiskId disk);
 // For Loss::sources: the target outside base, then `kept`, then the rest of base. Those before
-// `kept` count only if their copy was complete until damage. Such a disk may have left base for a
-// copy whose own damage showed later. Any other copy has missed discards without limit.
+// `kept` are stale, unless their copy was complete until damage. Such a disk may have left base
+// for a copy whose own damage showed later.
 std::vector<DiskId> sources_of(const DiskSet& set, DiskId kept);
 // See Loss::sources.
 bool is_accepted_source(const Map& map, SetId set, DiskId disk);

@@ -42,6 +42,14 @@ void add_fellows(Copies& copies, const std::vector<Candidate>& candidates) {
   copies.may_lack_blocks = damage.may_be_outdated || !common || !common->empty();
 }
 
+// They may have the blocks of a lost log page. For coded data, see upkeep/gatherer.cc.
+void add_stale_fellows(Copies& copies, const std::vector<Candidate>& candidates, bool is_coded) {
+  if (is_coded && !copies.fellows.empty()) return;
+  for (const Candidate& other : std::span(candidates).subspan(1))
+    if (!other.is_complete && other.record.span == candidates.front().record.span)
+      copies.fellows.push_back(other.disk);
+}
+
 // The record of the set, or of the one that has its objects on a disk that has missed a split.
 std::optional<store::SetRecord> record_for(const store::Store& store, SetId set, uint32_t first) {
   if (auto own = store.set_record(set); own || first == 0) return own;
@@ -119,6 +127,8 @@ Copies copies_of(const Disks& disks, SetId set) {
   copies.is_partial = candidates.front().record.recovering && !copies.is_complete;
   for (size_t i = 1; i < candidates.size(); ++i) copies.others.push_back(candidates[i].disk);
   if (copies.truth->store->damage() != nullptr) add_fellows(copies, candidates);
+  if (copies.may_be_outdated)
+    add_stale_fellows(copies, candidates, !disks.map || disks.map->codings.contains(set.group));
   return copies;
 }
 

@@ -17,6 +17,7 @@ struct Copies {
   bool is_partial = false;              // it was being filled: what it lacks says nothing
   std::vector<const BareDisk*> others;  // for blocks that are damaged there, the best first
   // If its metadata is damaged (store/damage.h): the other complete copies, for what it lacks.
+  // If it may be outdated, also the incomplete ones.
   std::vector<const BareDisk*> fellows;
   bool may_lack_blocks = false;  // even with these
   bool may_be_outdated = false;  // any block: the newest version among them counts

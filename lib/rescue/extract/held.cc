@@ -6,6 +6,7 @@
 #include "cluster/map/loss.h"
 #include "platform/base/planted.h"
 #include "rescue/extract/copies.h"
+#include "storage/store/discards.h"
 
 namespace sp::bare {
 
@@ -13,6 +14,16 @@ namespace {
 
 // One disk may have the order of a direct write, and another one only its early content.
 bool may_be_same(Version a, Version b) { return a == b || is_early(a) || is_early(b); }
+
+store::BlockSet discarded_after(const std::vector<const BareDisk*>& disks, ObjectId object,
+                                Version version) {
+  store::BlockSet blocks;
+  for (const BareDisk* const disk : disks)
+    for (const store::WriteRecord& discard : store::known_discards(*disk->store, object))
+      for (size_t i = 0; discard.version > version && i < discard.block_count; ++i)
+        blocks.set(discard.first_block + i);
+  return blocks;
+}
 
 // One block: from the disk that counts, else in the same version from another.
 struct OneBlock : std::enable_shared_from_this<OneBlock> {
@@ -122,9 +133,15 @@ class HeldByCopies final : public Held {
   }
 
   void add_present(ObjectId object, uint16_t count, store::BlockSet& into) override {
-    here_->truth->store->add_present(object, 0, count, into);
-    for (const BareDisk* const fellow : here_->fellows)
-      fellow->store->add_present(object, 0, count, into);
+    std::vector<const BareDisk*> disks = here_->fellows;
+    disks.push_back(here_->truth);
+    for (const BareDisk* const disk : disks) {
+      store::BlockSet present;
+      disk->store->add_present(object, 0, count, present);
+      if (here_->may_be_outdated)
+        present &= ~discarded_after(disks, object, disk->store->changed(object));
+      into |= present;
+    }
   }
 
   void read(ObjectId object, uint16_t first, uint16_t count, MutableBytes into,

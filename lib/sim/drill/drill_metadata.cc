@@ -1,5 +1,5 @@
-// Drills with a bad sector in the metadata of one disk, or of each. No two disks lose the record of
-// the same write, so nothing may be missing afterwards.
+// Drills with a bad sector in the metadata of one disk, or of each. Some disk keeps the record of
+// each write, so nothing may be missing afterwards.
 #include <fmt/format.h>
 
 #include "cluster/map/outdated_disks.h"
@@ -127,14 +127,52 @@ Status Drill::damage_busy_logs() {
   return {};
 }
 
+Status Drill::make_third_copy_stale() {
+  end_server(disks_[2]);
+  return await("a stopped disk stays complete", [this] {
+    return all_sets(
+        [this](const map::DiskSet& set) { return std::ranges::count(set.base, disks_[2]) == 0; });
+  });
+}
+
+// Both complete copies lose the record of a write that the third one has.
+Status Drill::stale_copy_fills_gap() {
+  io::SimDisks& media = cluster_.world.disks();
+  const disk::Layout layout = layout_at(media, path_of(disks_[0]));
+  std::vector<SavedPages> logs;
+  for (const DiskId disk : {disks_[0], disks_[1]})
+    logs.emplace_back(media, path_of(disk), layout.log_offset, layout.log_bytes);
+  SP_CHECK(write(nth_block(24)));
+  SP_CHECK(caller_.wait(quiet_time));
+  const std::array pages{changed_pages(media, logs[0]), changed_pages(media, logs[1])};
+  SP_CHECK(fill(8));
+  SP_CHECK(make_third_copy_stale());
+  SP_CHECK(change_some(8));
+  SP_CHECK(caller_.wait(quiet_time));
+  for (size_t i = 0; i < pages.size(); ++i) {
+    end_server(disks_[i]);
+    if (!pages[i].empty()) damage_sector(disks_[i], pages[i].front());
+  }
+  SP_CHECK(recover(true));
+  return read_from_each_copy();
+}
+
 Status Drill::lost_log_pages() {
-  enum class Way : uint8_t { scrubbed, index_saved, some_disks, all_disks, forgetful_rest };
+  enum class Way : uint8_t {
+    scrubbed,
+    index_saved,
+    some_disks,
+    all_disks,
+    forgetful_rest,
+    stale_rest
+  };
   const bool can_demote = map().cluster.feature_level >= map::level_of_outdated_disks;
-  const auto way = static_cast<Way>(draws_.below(can_demote ? 5 : 1));
+  const auto way = static_cast<Way>(draws_.below(can_demote ? 6 : 1));
   io::SimDisks& media = cluster_.world.disks();
   SP_CHECK(create_volume(3, way == Way::forgetful_rest ? 1 : 2));
   SP_CHECK(fill(24));
   SP_CHECK(write_tables_home());
+  if (way == Way::stale_rest) return stale_copy_fills_gap();
   const disk::Layout layout = layout_at(media, path_of(disks_[2]));
   std::optional<SavedPages> earlier;
   const bool needs_acceptance = way >= Way::all_disks;

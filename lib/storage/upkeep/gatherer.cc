@@ -75,16 +75,17 @@ void Gatherer::list_objects() {
                           const Result<wire::InspectCopyReply>& reply) {
     if (!reply.ok()) return rest(reply.error().message());
     // See map::sources_of.
-    if (const auto source = std::ranges::find(sources_, unlisted_.back());
-        source < std::ranges::find(sources_, disk_->id) &&
-        (reply->decided_to != store::complete_until_damage ||
-         SP_PLANTED_BUG(serve_gathers_from_base_only))) {
-      sources_.erase(source);
-      unlisted_.pop_back();
-      cursor_ = {};
-      return go_on();
+    const DiskId source = unlisted_.back();
+    if (std::ranges::find(sources_, source) < std::ranges::find(sources_, disk_->id)) {
+      if (SP_PLANTED_BUG(serve_gathers_from_base_only)) {
+        std::erase(sources_, source);
+        unlisted_.pop_back();
+        return go_on();
+      }
+      if (reply->decided_to != store::complete_until_damage) stale_.insert(source);
     }
-    if (span_.first != 0 && is_member && !reply->is_complete) return rest("it is being split");
+    if (span_.first != 0 && is_member && !reply->is_complete && !stale_.contains(source))
+      return rest("it is being split");
     for (const auto& [object, presence] : reply->objects)
       if (!context_.map().is_deleted(object.volume) &&
           set_at_span(set_, object.index, span_) == set_)
@@ -166,10 +167,27 @@ void Gatherer::apply_discard() {
   disk_->store->apply_recovered(state, {}, {}, {}, lifetime_.guard(applied));
 }
 
+// Coding discards plain blocks. An old one that came back would hide the newer coded one.
+void Gatherer::weigh_stale_offers() {
+  const bool is_coded = context_.map().codings.contains(set_.group);
+  const auto is_current = [this](const Offer& one) { return !stale_.contains(one.disk); };
+  for (auto& [block, choice] : choices_) {
+    const auto having = static_cast<size_t>(std::ranges::count_if(choice.offers, is_current));
+    choice.lacking = sources_.size() - stale_.size() - having;
+    if (is_coded && having == 0 && choice.lacking >= 2) choice.offers.clear();
+  }
+}
+
 void Gatherer::drop_agreed() {
-  for (auto& [block, choice] : choices_) choice.lacking = sources_.size() - choice.offers.size();
-  if (const auto writes = undecided_.extract(object_))
-    for (const Offer& offer : writes.mapped()) choices_[offer.block.block].offers.push_back(offer);
+  weigh_stale_offers();
+  if (const auto writes = undecided_.extract(object_)) {
+    for (const Offer& offer : writes.mapped()) {
+      // The others may have dropped a write that a stale source has not decided.
+      std::vector<Offer>& offers = choices_[offer.block.block].offers;
+      const auto is_stale = [this](const Offer& one) { return stale_.contains(one.disk); };
+      if (!is_stale(offer) || std::ranges::all_of(offers, is_stale)) offers.push_back(offer);
+    }
+  }
   drop_discarded();
   for (auto& [block, choice] : choices_)
     std::ranges::stable_sort(choice.offers, {}, [](const Offer& one) { return one.block.version; });

@@ -2,6 +2,7 @@
 // version of each block that any of map::Loss::sources has. It then marks the copy as complete.
 // A discard that any source remembers removes all older versions.
 // A block that two sources lack and none has intact was discarded, and its slot was used again.
+// A *stale* source (map::sources_of) offers its blocks too, but what it lacks says nothing.
 //
 // Invariant: the set has no primary until then, so no source changes. It waits for each source that
 // is not forgotten. Every step may be repeated, so it stores no position.
@@ -35,7 +36,7 @@ class Gatherer {
   struct Choice {               // for one block
     std::vector<Offer> offers;  // not tried yet, the newest one last
     Version own;
-    size_t lacking = 0;  // sources
+    size_t lacking = 0;  // sources that are not stale
   };
 
   void go_on();
@@ -43,6 +44,7 @@ class Gatherer {
   void list_objects();
   void list_undecided();
   void list_blocks();
+  void weigh_stale_offers();
   void drop_discarded();
   void drop_agreed();
   void apply_discard();
@@ -58,6 +60,7 @@ class Gatherer {
   SetSpan span_;
   uint32_t epoch_;  // of the Loss
   std::vector<DiskId> sources_;
+  std::set<DiskId> stale_;  // of the sources
   // What is left to do. Of the disks the last one is at work, of the others the first one.
   std::vector<DiskId> unlisted_;
   std::set<ObjectId> objects_;

@@ -81,5 +81,25 @@ TEST_CASE_FIXTURE(LayeredDisks,
   CHECK_GT(refused, 10);
 }
 
+TEST_CASE_FIXTURE(TwoDisks, "a stale disk fills the gap in a log, but undoes no discard") {
+  for (uint16_t block = 0; block < blocks; ++block) {
+    write(block, Version(1, 1U + block), 1U + block);
+    a.rig.settle();
+  }
+  a.join(2);
+  REQUIRE(a.rig.discard({web, 0}, 0, 1, Version(2, 1), set).ok());
+  a.decide(Version(2, 1));
+  a.keep(map);
+  a.stop();
+  for (const uint64_t page : {5, 6, 7})
+    a.medium.bytes[a.superblock.layout.log_offset + page * store::page_bytes + 100] ^= std::byte{1};
+  bare::ReadRequest request{.name = "web"};
+  request.outdated = true;
+  CHECK_LT(LayeredDisks::intact(read(request, {"a"})), blocks - 1);
+  const Outcome both = read(request);
+  REQUIRE_EQ(LayeredDisks::intact(both), blocks - 1);
+  CHECK(both.is_zero(0));
+}
+
 }  // namespace
 }  // namespace sp::test
