@@ -33,7 +33,8 @@ class Drill {
   void start_servers_after(io::Duration delay);
   // drill_metadata.cc
   Status lost_log_pages(), bad_sectors(), damage_busy_logs();
-  Status make_third_copy_stale(), stale_copy_fills_gap();
+  Status make_third_copy_stale(), stale_copy_fills_gap(), stale_copy_overfills();
+  Status await_gathering_without_space(SetId set);
   Result<uint64_t> log_page_of_change(DiskId disk, uint64_t block, bool discards);
   Result<std::vector<uint64_t>> pages_of_kind(DiskId disk, Metadata kind);
   Status damage_round(Metadata kind, size_t disks);

@@ -157,6 +157,58 @@ Status Drill::stale_copy_fills_gap() {
   return read_from_each_copy();
 }
 
+// The third copy has missed a large discard that the others have forgotten.
+Status Drill::stale_copy_overfills() {
+  SP_CHECK(create_volume(3, 1));
+  SP_TRY(const uint64_t fitted, grow_until_refused(0));
+  SP_CHECK(make_third_copy_stale());
+  SP_CHECK(writer_.discard(0, fitted / 8));
+  stamps_.erase(stamps_.begin(), stamps_.lower_bound(fitted / 8));
+  SP_CHECK(caller_.wait(quiet_time));
+  SP_TRY(const uint64_t end, grow_until_refused(fitted));
+  const SetId set{group_, 0};
+  for (const DiskId disk : {disks_[0], disks_[1]})
+    store_of(disk)->forget_tombstones(set, Version::from_packed(UINT64_MAX));
+  SP_CHECK(write(end - 1));  // so that the record of this is not on a lost page
+  SP_CHECK(caller_.wait(quiet_time));
+  std::array<uint64_t, 2> pages{};
+  for (size_t i = 0; i < pages.size(); ++i) {
+    SP_TRY(pages[i], log_page_of_change(disks_[i], fitted / 2 + i, false));
+  }
+  SP_CHECK(write(end - 1));
+  SP_CHECK(caller_.wait(quiet_time));
+  for (size_t i = 0; i < pages.size(); ++i) {
+    end_server(disks_[i]);
+    damage_sector(disks_[i], pages[i]);
+  }
+  start_servers();
+  SP_CHECK(caller_.wait(quiet_time));
+  const auto is_advised = [this] { return !map::disks_to_accept(map()).empty(); };
+  SP_CHECK(
+      await("nothing is advised", [&] { return is_advised() || cluster_.unsettled().empty(); }));
+  if (!is_advised()) return {};  // a page was not needed
+  SP_CHECK(caller_.post("SpOutdatedAccept", "{}"));
+  SP_CHECK(await_gathering_without_space(set));
+  end_server(disks_[2]);
+  cluster_.world.disks().wipe(path_of(disks_[2]));
+  SP_CHECK(format(disks_[2], 4000));
+  return recover(false);
+}
+
+Status Drill::await_gathering_without_space(SetId set) {
+  for (auto left = Caller::patience / quiet_time; left > 0; --left) {
+    SP_CHECK(caller_.wait(quiet_time));
+    const DiskId kept = map().sets.at(set).base.front();
+    if (store_of(kept) == nullptr) continue;
+    if (const store::Space space = store_of(kept)->space();
+        space.blocks_used * 100 > space.blocks_total * 96)
+      return Error(Code::no_space, "discarded blocks take the last space of a disk");
+    for (const wire::SetReport& report : node_of(kept).server->server->make_report().sets)
+      if (report.waits_for.starts_with("space on disk")) return {};
+  }
+  return Error(Code::timed_out, "nobody says that a set waits for space");
+}
+
 Status Drill::lost_log_pages() {
   enum class Way : uint8_t {
     scrubbed,
@@ -164,10 +216,12 @@ Status Drill::lost_log_pages() {
     some_disks,
     all_disks,
     forgetful_rest,
-    stale_rest
+    stale_rest,
+    full
   };
   const bool can_demote = map().cluster.feature_level >= map::level_of_outdated_disks;
-  const auto way = static_cast<Way>(draws_.below(can_demote ? 6 : 1));
+  const auto way = static_cast<Way>(draws_.below(can_demote ? 7 : 1));
+  if (way == Way::full) return stale_copy_overfills();
   io::SimDisks& media = cluster_.world.disks();
   SP_CHECK(create_volume(3, way == Way::forgetful_rest ? 1 : 2));
   SP_CHECK(fill(24));

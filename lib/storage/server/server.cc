@@ -156,6 +156,9 @@ member::Report ServerImpl::make_report() {
     if (const std::string text = primary->waits_for(); !text.empty())
       report.sets.push_back({set, primary->requests_waiting(), text});
   }
+  for (const auto& [set, gatherer] : gatherers_)
+    if (const std::string text = gatherer.waits_for(); !text.empty())
+      report.sets.push_back({set, 0, text});
   for (const auto& [disk, task] : tasks) report.tasks.push_back(task);
   report.news.slow.disks = copy_watch_.sick_disks();
   report_strangers(report);

@@ -6,6 +6,7 @@
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 #include "storage/serve/copies.h"
+#include "storage/serve/marks.h"
 #include "storage/serve/repair.h"
 #include "storage/store/damage.h"
 
@@ -13,6 +14,7 @@ namespace sp::upkeep {
 
 namespace {
 constexpr io::Duration gathering_pause = std::chrono::milliseconds(500);
+constexpr io::Duration pause_for_space = std::chrono::seconds(3);
 }  // namespace
 
 bool needs_gathering(const map::Map& map, const LocalDisk& disk, SetId set) {
@@ -43,6 +45,12 @@ bool Gatherer::is_over() const {
          map::span_of(context_.map(), set_) != span_;
 }
 
+std::string Gatherer::waits_for() const {
+  if (!lacks_space_) return {};
+  return "space on disk " + std::to_string(disk_->id) +
+         ": the blocks of outdated copies do not fit; delete volumes or snapshots";
+}
+
 void Gatherer::tick() {
   if (context_.now() >= next_ && !std::exchange(is_working_, true)) go_on();
 }
@@ -64,7 +72,7 @@ void Gatherer::go_on() {
   if (!unasked_.empty()) return list_blocks();
   if (!discards_.empty()) return apply_discard();
   if (!choices_.empty()) return try_offer();
-  if (objects_.empty()) return complete();
+  if (objects_.empty()) return end_pass();
   object_ = objects_.extract(objects_.begin()).value();
   unasked_ = sources_;
   list_blocks();
@@ -196,6 +204,21 @@ void Gatherer::drop_agreed() {
   });
 }
 
+// A block that two sources lack was probably discarded, so it counts as growth.
+bool Gatherer::has_room_for(const Choice& choice) const {
+  const store::Space space = disk_->store->space();
+  const serve::Marks marks(space.blocks_total, context_.other_servers);
+  return !choice.own.is_zero() ||
+         space.blocks_used < marks.of(choice.lacking < 2 ? serve::Use::hole : serve::Use::growth);
+}
+
+// The pass goes on, because the discards of later objects may make room.
+void Gatherer::postpone() {
+  has_postponed_ = true;
+  choices_.clear();
+  go_on();
+}
+
 void Gatherer::try_offer() {
   const Offer& offer = choices_.begin()->second.offers.back();
   wire::FetchBlock request;
@@ -226,6 +249,7 @@ void Gatherer::try_offer() {
 
 void Gatherer::apply(Fate fate, const wire::RecoverBlock& block, const Buffer& data) {
   if (is_over()) return go_on();
+  if (!has_room_for(choices_.begin()->second)) return postpone();
   store::ObjectState state{object_, set_, block.version, {}};
   // What is not listed is removed.
   for (uint16_t number = 0; number < limits::blocks_per_object; ++number)
@@ -234,6 +258,8 @@ void Gatherer::apply(Fate fate, const wire::RecoverBlock& block, const Buffer& d
   disk_->store->apply_recovered(state, {&block.block, fate == Fate::taken ? 1U : 0U},
                                 {&block.block, fate == Fate::lost ? 1U : 0U}, data,
                                 lifetime_.guard([this](const Status& status) {
+                                  if (!status.ok() && status.error().code() == Code::no_space)
+                                    return postpone();
                                   if (!status.ok()) return rest(status.error().message());
                                   SP_PROBE(serve_block_gathered);
                                   end_choice();
@@ -243,6 +269,14 @@ void Gatherer::apply(Fate fate, const wire::RecoverBlock& block, const Buffer& d
 void Gatherer::end_choice() {
   choices_.erase(choices_.begin());
   go_on();
+}
+
+void Gatherer::end_pass() {
+  lacks_space_ = std::exchange(has_postponed_, false);
+  if (!lacks_space_) return complete();
+  unlisted_ = sources_;
+  rest("its disk is full");
+  next_ = context_.now() + pause_for_space;
 }
 
 void Gatherer::complete() {

@@ -26,7 +26,8 @@ class Gatherer {
   Gatherer(Context& context, LocalDisk& disk, SetId set);
 
   void tick();
-  bool is_over() const;  // it is done, or what it began with has changed
+  bool is_over() const;           // it is done, or what it began with has changed
+  std::string waits_for() const;  // for wire::SetReport; empty unless it lacks space
 
  private:
   struct Offer {
@@ -51,7 +52,10 @@ class Gatherer {
   void try_offer();
   enum class Fate : uint8_t { taken, lost, removed };
   void apply(Fate fate, const wire::RecoverBlock& block, const Buffer& data = {});
+  bool has_room_for(const Choice& choice) const;
+  void postpone();
   void end_choice();
+  void end_pass();
   void complete();
 
   Context& context_;
@@ -71,6 +75,8 @@ class Gatherer {
   ObjectId cursor_, object_;
   Version newest_;
   bool is_working_ = false;
+  bool has_postponed_ = false;  // a block, in this pass
+  bool lacks_space_ = false;    // in the pass before
   io::Instant next_;
   std::string trouble_;
   Lifetime lifetime_;
