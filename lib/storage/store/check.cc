@@ -70,8 +70,11 @@ class Checker : public std::enable_shared_from_this<Checker> {
         self->finish(std::move(store).error());
         return;
       }
-      self->report_.add(Severity::damage, "log and tables", store.error().message(),
-                        advice_to_wipe);
+      std::string what = store.error().message();
+      for (const std::string_view referral :
+           {", sp-disk-check tells more", ": check the disk with sp-disk-check"})
+        what = what.substr(0, what.find(referral));
+      self->report_.add(Severity::damage, "log and tables", what, advice_to_wipe);
       self->finish(Status{});
     };
     std::make_shared<Recovery>(host_, std::move(disk_), options, std::move(opened))->run();

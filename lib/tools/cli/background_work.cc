@@ -100,6 +100,18 @@ Result<ScrubEnds> aged_scrub_ends(Remote& remote, const std::vector<std::string>
   return ends;
 }
 
+Result<std::string> scrub_closing(Remote& remote, const std::vector<std::string>& named,
+                                  const ScrubEnds& awaited) {
+  SP_TRY(const api::Value all, remote.get("DisksList"));
+  std::vector<std::string> skipped;
+  for (const auto& [id, disk] : all.members())
+    if (named.empty() && !awaited.contains(id)) skipped.push_back(id);
+  if (skipped.empty()) return std::string("the scrub is complete");
+  return fmt::format(
+      "the scrub has ended, but skipped disks that were down: {}. Scrub them when they are up",
+      fmt::join(skipped, ", "));
+}
+
 WorkLeft look_at_scrubs(Remote& remote, const ScrubEnds& before) {
   SP_TRY(const api::Value all, remote.get("DisksList"));
   uint64_t running = 0, down = 0, done_bytes = 0, total_bytes = 0, seconds = 0;
@@ -246,9 +258,10 @@ int await_scrubs(Remote& remote, const std::vector<std::string>& disks,
                  const std::function<int()>& start) {
   const auto before = aged_scrub_ends(remote, disks);
   if (!before.ok()) return remote.failed(before.error());
+  const auto closing = scrub_closing(remote, disks, *before);
+  if (!closing.ok()) return remote.failed(closing.error());
   if (const int code = start(); code != exit_done) return code;
-  return follow_work(remote, "the scrub is complete",
-                     [&] { return look_at_scrubs(remote, *before); });
+  return follow_work(remote, *closing, [&] { return look_at_scrubs(remote, *before); });
 }
 
 int await_drain(Remote& remote, const std::string& disk) {
