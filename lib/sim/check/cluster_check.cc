@@ -40,7 +40,7 @@ std::optional<uint64_t> device_offset_in(const std::string& text) {
 // The map decides. A process that is paused or cut off hears only later that it has lost its
 // volume.
 bool is_at_work(const map::Map& map, const Cluster::ClientProcess& process) {
-  if (!process.work || process.fenced) return false;
+  if (!process.work || process.fenced || process.host->paused()) return false;
   const ClientId client = client_of(process.node, process.instance);
   const map::Attachment* const row = map.attachment(process.volume, client);
   const auto service = map.services.find(service_of_client(client));
