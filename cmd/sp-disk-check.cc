@@ -48,6 +48,7 @@ int main(int argc, char** argv) {
             "Print the offset of this block on the device, instead of verifying the disk.");
   disk::Keyring keys;
   add_recovery_key_option(options, keys);
+  add_journal_options(options, keys.journals);
   output.add(options);
   if (auto code = options.parse(argc, argv)) return *code;
 

@@ -1,7 +1,8 @@
 // sp-disk-init: makes a device or a file a disk of a cluster; lists devices and what they hold.
 //
-//   sp-disk-init [--cluster ID] --id N [--size SIZE | --parts N] [--sparse]
+//   sp-disk-init [--cluster ID] --id N [--size SIZE | --parts N] [--sparse] [--journal PATH]
 //                [--dry-run] [--force-overwrite NAME]... DEVICE
+//   sp-disk-init --as-journal [--size SIZE | --parts N] DEVICE
 //   sp-disk-init --list
 //
 // Exit codes: 0 done; 2 usage; 3 no such device; 5 the device holds something, is in use or needs
@@ -9,15 +10,14 @@
 #include <cstdio>
 
 #include "platform/base/limits.h"
-#include "platform/io/linux/real_host.h"
 #include "storage/disk/discover.h"
-#include "storage/disk/init_parts.h"
+#include "storage/disk/journal_format.h"
 #include "storage/disk/large_drives.h"
 #include "storage/nvme/offline_linux.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/output.h"
-#include "tools/cli/progress.h"
 #include "tools/offline/disk_keys.h"
+#include "tools/offline/disk_making.h"
 
 using namespace sp;
 
@@ -61,6 +61,16 @@ void print_disks(const std::vector<disk::MadeDisk>& disks, const cli::OutputOpti
   table.print(output);
 }
 
+void print_journals(const std::vector<disk::MadeDisk>& journals, const cli::OutputOptions& output) {
+  cli::Table table({{"device", "DEVICE"}, {"size", "SIZE"}, {"journal", "JOURNAL"}});
+  for (const auto& [path, made] : journals) {
+    const uint64_t bytes = made.layout.device_bytes;
+    table.add({path, cli::Bytes64{bytes},
+               cli::Bytes64{disk::journal::ring_pages_for(bytes) * disk::journal::page_bytes}});
+  }
+  table.print(output);
+}
+
 Result<ClusterId> cluster_of(const std::string& text, const cli::ClusterOptions& options) {
   if (text.empty()) {
     SP_TRY(auto config, options.load());
@@ -76,40 +86,12 @@ Result<ClusterId> cluster_of(const std::string& text, const cli::ClusterOptions&
   return id;
 }
 
-std::function<void(uint64_t, uint64_t)> progress_of(const std::string& path) {
-  constexpr uint64_t shown_each_bytes = 256 << 20;
-  return [path, next = shown_each_bytes](uint64_t done, uint64_t total) mutable {
-    if (done < next) return;
-    next += shown_each_bytes;
-    cli::show_progress(path + ": " + cli::progress_text(done, total) +
-                       " zeroed (--sparse omits this)");
-  };
-}
-
-Result<std::vector<disk::MadeDisk>> make_disks(const disk::InitRequest& request,
-                                               std::optional<uint64_t> parts) {
-  SP_TRY(const auto host,
-         io::RealHost::create({.name = "sp-disk-init", .log_least = LogLevel::warning}));
-  const auto initialise_now = [&host](disk::InitRequest one) {
-    if (one.write_in_full) one.progress = progress_of(one.path);
-    std::optional<Result<disk::Superblock>> made;
-    disk::initialise(host->host(), one,
-                     [&made](Result<disk::Superblock> result) { made = std::move(result); });
-    host->run_until([&made] { return made.has_value(); }, std::chrono::hours(24 * 365));
-    cli::clear_progress();
-    return std::move(*made);
-  };
-  if (parts) return disk::initialise_parts(request, static_cast<uint32_t>(*parts), initialise_now);
-  SP_TRY(const disk::Superblock made, initialise_now(request));
-  return std::vector<disk::MadeDisk>{{request.path, made}};
-}
-
 }  // namespace
 
 int main(int argc, char** argv) {
   cli::Options options("sp-disk-init", "Format a device or a file as a disk of a cluster.");
   disk::InitRequest request;
-  std::string cluster_text, public_key;
+  std::string cluster_text, public_key, journal;
   std::optional<uint64_t> id, parts;
   bool list = false, sparse = false, encrypts = false;
   cli::ClusterOptions cluster;
@@ -125,6 +107,10 @@ int main(int argc, char** argv) {
       .flag(
           "--sparse", sparse,
           "Do not fill DEVICE with zeros. A drive is then ready at once, and a file stays sparse.")
+      .text("--journal", "PATH", journal,
+            "Make PATH, a partition or a file on flash, the journal of this hard disk.")
+      .flag("--as-journal", request.as_journal,
+            "Format DEVICE as a spare journal, or as --parts of them, for 'sp-disk journal'.")
       .flag("--encrypt", encrypts, "Encrypt the disk, for this node's secret and the recovery key.")
       .text("--recovery-public-key", "TEXT", public_key,
             "With --encrypt: the output of 'sp-encrypt public-key' (default: ask the cluster).")
@@ -137,7 +123,11 @@ int main(int argc, char** argv) {
   output.add(options);
   options.check([&]() -> Status {
     if (list && !request.path.empty()) return Error(Code::invalid, "--list takes no DEVICE");
-    if (!list && (request.path.empty() || !id))
+    if (request.as_journal && (request.path.empty() || id || encrypts || !journal.empty()))
+      return Error(Code::invalid, "--as-journal needs DEVICE, and no --id, --encrypt or --journal");
+    if (parts && !journal.empty())
+      return Error(Code::invalid, "each disk needs a journal of its own: see 'sp-disk journal'");
+    if (!list && !request.as_journal && (request.path.empty() || !id))
       return Error(Code::invalid, "DEVICE and --id are needed");
     if (!public_key.empty() && !encrypts)
       return Error(Code::invalid, "--recovery-public-key is for --encrypt");
@@ -159,10 +149,10 @@ int main(int argc, char** argv) {
   if (!path.ok()) return cli::fail("sp-disk-init", path.error());
   request.path = std::move(path).value();
   request.cluster = *cluster_id;
-  request.disk = static_cast<DiskId>(*id);
+  request.disk = static_cast<DiskId>(id.value_or(0));
   request.write_in_full = !sparse;
-  const auto made = make_disks(request, parts);
+  const auto made = make_disks(request, parts, journal);
   if (!made.ok()) return cli::fail("sp-disk-init", made.error());
-  print_disks(*made, output);
+  request.as_journal ? print_journals(*made, output) : print_disks(*made, output);
   return cli::exit_done;
 }

@@ -34,6 +34,7 @@ int main(int argc, char** argv) {
       .room("--size", v.request.size_bytes, "Size of the image (default: the size of the volume).")
       .check([&v] { return v.check(); });
   add_recovery_key_option(options, v.request.keys);
+  add_journal_options(options, v.request.keys.journals);
   v.output.add(options);
   if (auto code = options.parse(argc, argv)) return *code;
   if (const Status found = nvme::use_offline_paths(v.request.disks); !found.ok())

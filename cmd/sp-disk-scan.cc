@@ -62,6 +62,7 @@ int main(int argc, char** argv) {
             "Print an sp.toml that is reconstructed from the disks, instead of the table.");
   disk::Keyring keys;
   add_recovery_key_option(options, keys);
+  add_journal_options(options, keys.journals);
   output.add(options);
   if (auto code = options.parse(argc, argv)) return *code;
   return scan(std::move(paths), keys, toml, output);

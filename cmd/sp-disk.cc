@@ -1,6 +1,6 @@
 // sp-disk: the disks of the cluster.
 //   sp-disk list | show DISK | describe DISK TEXT | eject DISK | retest DISK | retrim DISK
-//   sp-disk drain [DISK] | healing | allow-reads DISK | pack DISK
+//   sp-disk drain [DISK] | healing | allow-reads DISK | pack DISK | journal DISK PATH|none
 //   sp-disk forget DISK DISK [--accept-loss [--keep DISK]] | accept-outdated --yes
 // Exit codes: sp(7). Disks are made with sp-disk-init(8) and checked offline with sp-disk-check(8).
 #include <fmt/format.h>
@@ -18,7 +18,7 @@ using namespace sp;
 namespace {
 
 struct Values {
-  std::string disk, description;
+  std::string disk, description, journal;
   cli::Confirmation confirmation;
   bool accept_loss = false, force = false;
   std::optional<uint64_t> keep;
@@ -33,6 +33,14 @@ int forget(cli::Remote& remote, const Values& v) {
   }
   return remote.destroy(v.confirmation, "DisksList", api::DiskForget{v.disk, v.force},
                         fmt::format("disk {} forgotten", v.disk));
+}
+
+int set_journal(cli::Remote& remote, const Values& v) {
+  if (v.journal == "none")
+    return remote.change(api::SpDiskJournal{v.disk, ""},
+                         fmt::format("disk {} has no journal", v.disk));
+  return remote.change(api::SpDiskJournal{v.disk, v.journal},
+                       fmt::format("disk {} uses the journal {}", v.disk, v.journal));
 }
 
 void add_accept_verb(cli::Options& options, cli::Remote& remote, cli::Confirmation& given) {
@@ -103,6 +111,9 @@ int main(int argc, char** argv) {
     return remote.change(cli::plain_post("DiskPack", v.disk),
                          fmt::format("disk {} is being packed", v.disk));
   });
+  verb("journal", "Give a hard disk a journal on flash, or another one, or none.")
+      .argument("PATH", v.journal, "A spare journal on the node of the disk, or 'none'.")
+      .run([&] { return set_journal(remote, v); });
   auto& forgetting = verb("forget", "Remove a disk from the cluster permanently.");
   v.confirmation.add(forgetting, v.disk);
   forgetting

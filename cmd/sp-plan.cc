@@ -22,6 +22,7 @@ struct Values {
   std::optional<uint64_t> nodes, sets;
   std::vector<plan::Drives> drives;
   plan::Assumptions assumptions;
+  bool has_hard_disks = false;
 };
 
 template <class Into>
@@ -55,13 +56,18 @@ cli::Options& add_options(cli::Options& verb, Values& v) {
       .text("--racks", "RACKS", v.racks,
             "Racks of the new nodes: a number, or names with commas. Default: none.")
       .text("--file", "PATH", v.file, "CSV or TSV file with the columns node, rack, count, size.")
+      .flag("--hard-disks", v.has_hard_disks, "The drives are hard disks with journals on flash.")
       .text("--data", "SIZE", v.data, "Data to rebuild. Default: 75 % of the usable space.")
       .text("--drive-speed", "SPEED", v.drive_speed,
-            "Speed of a drive in a rebuild. Default: 500MB/s.")
+            "Speed of a drive in a rebuild. Default: 500MB/s, or 100MB/s with --hard-disks.")
       .text("--network-speed", "SPEED", v.network_speed,
             "Speed of a node's network in a rebuild. Default: 10Gbit/s.")
       .number("--disk-sets", 8, limits::sets_per_group_max, v.sets,
               "Number of disk sets, a power of two. Default: by the number of disks.");
+  verb.check([&v]() -> Status {
+    if (v.has_hard_disks && v.drive_speed.empty()) v.drive_speed = "100MB/s";
+    return {};
+  });
   check_amount(verb, "--data", v.data, v.assumptions.data_bytes,
                [](std::string_view text) { return plan::parse_bytes(text); });
   check_amount(verb, "--drive-speed", v.drive_speed, v.assumptions.drive_bytes_per_second,
@@ -78,6 +84,7 @@ cli::Options& add_options(cli::Options& verb, Values& v) {
 }
 
 Status print_plan(plan::Hardware hardware, const Values& v, const cli::OutputOptions& output) {
+  hardware.has_hard_disks = v.has_hard_disks;
   const size_t known_nodes = hardware.nodes.size();
   if (!v.file.empty()) {
     SP_TRY(const std::string text, cli::read_text(v.file, cli::Secrecy::open));

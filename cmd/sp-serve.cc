@@ -53,6 +53,7 @@ std::unique_ptr<cli::DiskSecretWatch> watch_secret(cli::Daemon& daemon, const cl
                                                    const cli::NodeConfig& node,
                                                    server::ServerOptions& options) {
   const auto keys = std::make_shared<disk::Keyring>();
+  keys->journals.paths = node.journals;
   options.disk_keys = keys;
   return std::make_unique<cli::DiskSecretWatch>(
       daemon.real(), config, node, [keys](const auto& secrets) {

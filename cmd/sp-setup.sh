@@ -10,8 +10,8 @@ unset SP_CONFIG SP_NODE
 usage() {
   cat <<'END'
 Create, extend and upgrade a cluster. Run this command as root on one of its servers.
-Usage: sp-setup [OPTIONS] CLUSTER ADDRESS[+ADDRESS...][,DISK...]...
-       sp-setup [OPTIONS] --add ADDRESS[+ADDRESS...][,DISK...]...
+Usage: sp-setup [OPTIONS] CLUSTER ADDRESS[+ADDRESS...][,DISK...][,journal=DRIVE]...
+       sp-setup [OPTIONS] --add ADDRESS[+ADDRESS...][,DISK...][,journal=DRIVE]...
        sp-setup [OPTIONS] --add-host ADDRESS...
        sp-setup [OPTIONS] --upgrade PACKAGE... | --restart | --report FILE
 
@@ -98,7 +98,7 @@ top=$(dirname "$(readlink -f "$0")")/..
 parts=$top/share/sp/setup
 [ -d "$parts" ] || parts=$top/lib/tools/setup
 # All parts are read at once, because an upgrade replaces them.
-for part in computers servers disks secrets maintenance create add add_host upgrade upgrade_agent report; do
+for part in computers servers disks journals secrets maintenance create add add_host upgrade upgrade_agent report; do
   # shellcheck source=/dev/null
   . "$parts/$part.sh"
 done

@@ -19,6 +19,7 @@ int main(int argc, char** argv) {
   StateWork work;
   cli::Options options("sp-state", "Save, inspect and rebuild the agreed state of the cluster.");
   cli::Remote remote(options, cli::Remote::Reach::own_cluster);
+  add_journal_options(options, work.keys.journals);
   add_recovery_key_option(options, work.keys, [&remote]() -> Result<std::vector<crypto::KeyPair>> {
     SP_TRY(const cli::Config config, remote.config());
     SP_TRY(const cli::NodeConfig node, remote.own(config));

@@ -51,12 +51,13 @@ _sp_options() { # command, verb: its options, one a line
     "sp-disk allow-reads") printf '%s\n' --help ;;
     "sp-disk retrim") printf '%s\n' --help ;;
     "sp-disk pack") printf '%s\n' --help ;;
+    "sp-disk journal") printf '%s\n' --help ;;
     "sp-disk forget") printf '%s\n' --accept-loss --dry-run --force --help '--keep=N' --yes ;;
     "sp-disk accept-outdated") printf '%s\n' --dry-run --help --yes ;;
-    "sp-disk-check ") printf '%s\n' --digest --exact '--format=table|tsv|json' --help --json '--locate=VOLUME:OBJECT:BLOCK' --no-data --no-header '--recovery-key=FILE' --summary --version ;;
-    "sp-disk-init ") printf '%s\n' '--cluster=ID' '--config=PATH' --dry-run --encrypt --exact '--force-overwrite=NAME' '--format=table|tsv|json' --help '--id=N' --json --list --no-header '--node=N' '--parts=N' '--recovery-public-key=TEXT' --show-config '--size=SIZE' --sparse --version ;;
-    "sp-disk-read ") printf '%s\n' --deleted --exact '--format=table|tsv|json' --help --json --list '--map=PATH' --no-header --outdated '--recovery-key=FILE' '--size=SIZE' --skip-damaged --version ;;
-    "sp-disk-scan ") printf '%s\n' --exact '--format=table|tsv|json' --help --json --no-header '--recovery-key=FILE' --toml --version ;;
+    "sp-disk-check ") printf '%s\n' --digest --exact '--format=table|tsv|json' --help '--journal=PATH' --json '--locate=VOLUME:OBJECT:BLOCK' --no-data --no-header '--recovery-key=FILE' --summary --version --without-journal ;;
+    "sp-disk-init ") printf '%s\n' --as-journal '--cluster=ID' '--config=PATH' --dry-run --encrypt --exact '--force-overwrite=NAME' '--format=table|tsv|json' --help '--id=N' '--journal=PATH' --json --list --no-header '--node=N' '--parts=N' '--recovery-public-key=TEXT' --show-config '--size=SIZE' --sparse --version ;;
+    "sp-disk-read ") printf '%s\n' --deleted --exact '--format=table|tsv|json' --help '--journal=PATH' --json --list '--map=PATH' --no-header --outdated '--recovery-key=FILE' '--size=SIZE' --skip-damaged --version --without-journal ;;
+    "sp-disk-scan ") printf '%s\n' --exact '--format=table|tsv|json' --help '--journal=PATH' --json --no-header '--recovery-key=FILE' --toml --version --without-journal ;;
     "sp-dr ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-dr list") printf '%s\n' --help ;;
     "sp-dr show") printf '%s\n' --help ;;
@@ -137,8 +138,8 @@ _sp_options() { # command, verb: its options, one a line
     "sp-placement rename") printf '%s\n' --help ;;
     "sp-placement delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-plan ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
-    "sp-plan hardware") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' ;;
-    "sp-plan cluster") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' ;;
+    "sp-plan hardware") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --hard-disks --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' ;;
+    "sp-plan cluster") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --hard-disks --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' ;;
     "sp-replicate ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-replicate key") printf '%s\n' --help '--host-key=PATH' ;;
     "sp-replicate site") printf '%s\n' --dry-run --help --yes ;;
@@ -200,7 +201,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-stat print") printf '%s\n' --help '--parts=LIST' ;;
     "sp-stat targets") printf '%s\n' --help ;;
     "sp-stat hosts") printf '%s\n' --help ;;
-    "sp-state ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' '--recovery-key=FILE' --show-config '--timeout=DURATION' --version ;;
+    "sp-state ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--journal=PATH' --json --no-header '--node=N' '--recovery-key=FILE' --show-config '--timeout=DURATION' --version --without-journal ;;
     "sp-state save") printf '%s\n' '--from=PLACE' --help --overwrite ;;
     "sp-state show") printf '%s\n' --help ;;
     "sp-state diff") printf '%s\n' --help ;;
@@ -314,7 +315,7 @@ _sp_verbs() { # command: its verbs
     sp-cert) echo list trust authorities scraper ;;
     sp-check) echo cluster node disk care sites monitor ;;
     sp-csi) echo manifests ;;
-    sp-disk) echo drain healing list show describe eject retest allow-reads retrim pack forget accept-outdated ;;
+    sp-disk) echo drain healing list show describe eject retest allow-reads retrim pack journal forget accept-outdated ;;
     sp-dr) echo list show set remove check rpo test failover rejoin switch gate ;;
     sp-drive) echo list show advise serve release reset ;;
     sp-encrypt) echo status start pause resume new-recovery-key set-recovery-key check-recovery-key public-key new-secret rotate-secret adopt erase ;;

@@ -19,7 +19,8 @@ constexpr FindingCode standing_codes[] = {
     FindingCode::disk_errors,   FindingCode::disk_full,    FindingCode::disk_retired,
     FindingCode::disk_drained,  FindingCode::scrub_late,   FindingCode::drive_worn,
     FindingCode::drive_failing, FindingCode::drive_hot,    FindingCode::min_copies,
-    FindingCode::placement,     FindingCode::target_alone, FindingCode::member_unreachable};
+    FindingCode::placement,     FindingCode::target_alone, FindingCode::member_unreachable,
+    FindingCode::journal};
 
 bool may_stand(const Finding& finding) {
   return finding.severity == Severity::warning &&

@@ -41,6 +41,8 @@ std::span<const Focus> focuses() {
        "volumes move between full disks"},
       {"layers", "cameras=2 camera_ms=200 album=5 tuning=1 discards_percent=30 slots=0 drill=0",
        "snapshots rotate among discards, with little memory for their layers"},
+      {"journals", "journals=2 w_journal=30 w_io=12 direct=0 older=0 drill=0",
+       "journals of hard disks fail, and are lost, damaged, foreign or old"},
       {"packing", "pack_ms=50 tuning=1 buggify=1 drill=0", "disks move blocks all the time"},
   };
   return all;

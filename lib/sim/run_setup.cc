@@ -6,6 +6,7 @@
 #include "platform/base/limits.h"
 #include "platform/io/random.h"
 #include "sim/cluster/tuning.h"
+#include "sim/fault/fault_plan.h"
 
 namespace sp::sim {
 
@@ -89,6 +90,10 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   setup.older_disks_can_be_raised = mix64(options.seed ^ 0xd15cu) % 3 != 0;
   constexpr uint64_t direct_nodes[] = {0, 0x5555555555555555, UINT64_MAX};
   setup.direct = direct_nodes[knobs[Knob::direct]];
+  if (has_journals(knobs)) {
+    setup.hard_disks = direct_nodes[knobs[Knob::journals]];
+    setup.journal_bytes = (1 + mix64(options.seed ^ 0x10c5u) % 3) << 20 | 128 << 10;
+  }
   setup.formats_encrypted = knobs[Knob::encrypt] != 0 && setup.older == 0;
   setup.volumes = knobs.number(Knob::volumes);
   setup.clients_per_node = std::max(knobs.number(Knob::clients),

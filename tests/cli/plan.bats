@@ -28,7 +28,8 @@ figure() { jq -r --arg scheme "$1" ".[] | select(.scheme == \$scheme) | $2" <<<"
   assert_equal "${#lines[@]}" 5
   assert_equal "${lines[0]//$'\t'/ }" "scheme possible nodes disks capacity diskSets usable data \
 diskLoss diskRebuild diskRebuildable diskRebuildSeconds nodeLoss nodeRebuild nodeRebuildable nodeRebuildSeconds \
-rackLoss rackRebuild rackRebuildable rackRebuildSeconds fatalTriples triples note"
+rackLoss rackRebuild rackRebuildable rackRebuildSeconds fatalTriples triples note \
+nodeMemoryLeast nodeMemoryMost nodeJournalBytes"
 }
 
 @test "a file from a spreadsheet gives the plan that options give" {

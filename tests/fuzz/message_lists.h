@@ -91,7 +91,11 @@
   X(DriveStateReply) \
   X(AskPermits) \
   X(PermitsReply) \
-  X(CopyRead)
+  X(CopyRead) \
+  X(AskAbsent) \
+  X(AbsentReply) \
+  X(SetJournal) \
+  X(SetJournalReply)
 
 #define SP_UNFUZZED_BODIES(X) \
   X(DetourOpen) \

@@ -4,10 +4,12 @@
 #include "cluster/stripe/head.h"
 #include "cluster/stripe/note.h"
 #include "cluster/stripe/rows.h"
+#include "cluster/wire/absent_messages.h"
 #include "cluster/wire/check_messages.h"
 #include "cluster/wire/copy_read_messages.h"
 #include "cluster/wire/drive_state_messages.h"
 #include "cluster/wire/stripe_messages.h"
+#include "cluster/wire/usage_messages.h"
 #include "fuzz/message_lists.h"
 #include "fuzz/parsers.h"
 

@@ -28,7 +28,7 @@ set_tests_properties(system_partition PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77
 sp_system(compat compat_test)
 sp_system(floating floating_test)
 set_tests_properties(system_floating PROPERTIES SKIP_RETURN_CODE 77)
-foreach(name admin block vhost release snapshot stream examples database move upgrade bench space wrecks disk_read state loss drivers tokens erasure healing direct_write import local_read)
+foreach(name admin block vhost release snapshot stream examples database move upgrade bench space wrecks disk_read state loss drivers tokens erasure healing direct_write import local_read journal)
   sp_system(${name} ${name}_test)
 endforeach()
 set_tests_properties(system_upgrade PROPERTIES TIMEOUT 600)

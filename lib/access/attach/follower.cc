@@ -13,6 +13,8 @@ using namespace std::chrono_literals;
 
 namespace {
 
+constexpr uint32_t level_of_large_requests = 11;
+
 constexpr auto retry_interval = 1s;
 // udev opens a device for a moment when it appears, and after each writer.
 constexpr auto open_for_a_moment = 1s;
@@ -237,7 +239,9 @@ void Follower::open(DeviceId id, const Owners::Attached& attached) {
                 .id_text = id_text_(attached.born.cluster, attached.born.serial),
                 .read_only = row.rights == map::Rights::read_only,
                 .generation = row.generation_of_device(),
-                .sector_bytes = sector_bytes_of(attached.owner->view->map(), volume)};
+                .sector_bytes = sector_bytes_of(attached.owner->view->map(), volume),
+                .has_large_requests =
+                    attached.owner->view->map().cluster.feature_level >= level_of_large_requests};
   entry.item.name = choose_name(entry, attached);
   entry.item.guest = guest_view(entry.item.id_text, volume.tags, entry.item.generation);
   entry.item.guest.name = entry.item.name;

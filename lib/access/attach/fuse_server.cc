@@ -93,7 +93,8 @@ void FuseServer::dispatch(const fuse_in_header& header, Bytes arguments) {
     case FUSE_READDIR: return read_directory(unique, arguments);
     case FUSE_STATFS: return file_system(unique);
     case FUSE_READ: return read(unique, arguments);
-    case FUSE_FSYNC: return sync(unique);
+    // What is acknowledged is durable. After this answer the kernel asks no more.
+    case FUSE_FSYNC: return reply(unique, ENOSYS);
     case FUSE_FALLOCATE: return allocate(unique, arguments);
     case FUSE_FLUSH:
     case FUSE_FSYNCDIR:
@@ -247,12 +248,6 @@ void FuseServer::write(uint64_t unique, Bytes arguments, Buffer data, size_t dat
   auto done = answer(unique, data, data.size(), in.size);
   if (data.size() == data_bytes) return bytes_.write_buffer(in.offset, data, std::move(done));
   bytes_.write(in.offset, data.bytes().first(data_bytes), std::move(done));
-}
-
-void FuseServer::sync(uint64_t unique) {
-  if (closing_) return reply(unique, ESHUTDOWN);
-  begin(0);
-  bytes_.flush(answer(unique, {}, 0, 0));
 }
 
 void FuseServer::allocate(uint64_t unique, Bytes arguments) {

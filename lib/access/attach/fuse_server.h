@@ -59,7 +59,6 @@ class FuseServer {
   void file_system(uint64_t unique);
   void read(uint64_t unique, Bytes arguments);
   void write(uint64_t unique, Bytes arguments, Buffer data, size_t data_bytes);
-  void sync(uint64_t unique);
   void allocate(uint64_t unique, Bytes arguments);
   void dispatch(const fuse_in_header& header, Bytes arguments);
 

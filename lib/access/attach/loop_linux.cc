@@ -147,6 +147,18 @@ Status check_unused(const std::string& node) {
   return ok_status();
 }
 
+uint64_t read_ahead_of(const std::string& node) {
+  const auto device = os::open_fd(node, O_RDONLY);
+  long sectors = 0;
+  if (!device.ok() || ::ioctl(device->number(), BLKRAGET, &sectors) != 0) return read_ahead_bytes;
+  return static_cast<uint64_t>(sectors) * 512;
+}
+
+void set_read_ahead(const std::string& node, uint64_t bytes) {
+  if (const auto device = os::open_fd(node, O_RDONLY); device.ok())
+    ::ioctl(device->number(), BLKRASET, static_cast<unsigned long>(bytes / 512));
+}
+
 Status check_device(const std::string& node, uint64_t size_bytes) {
   SP_CHECK(ensure_node(node));
   SP_TRY(const os::Fd device, os::open_fd(node, O_RDONLY));
@@ -187,6 +199,7 @@ Result<std::string> make_loop(const std::string& file, uint64_t size_bytes, uint
     else if ((info.lo_flags & LO_FLAGS_DIRECT_IO) == 0)
       status = Error(Code::failed, node + " does no direct I/O over " + file);
     if (status.ok()) status = check_device(node, size_bytes);
+    if (status.ok()) set_read_ahead(node);
     if (status.ok()) return node;
     ::ioctl(loop.number(), LOOP_CLR_FD);
     return std::move(status).error();

@@ -196,6 +196,7 @@ void NbdKernel::make(const DeviceSpec& spec, uint32_t sector_bytes, bool anew,
         }
         record_number(file, *number);
         auto status = wait_for_size(*number, described.size_bytes);
+        if (status.ok() && anew) set_read_ahead(node_of(*number));
         if (!status.ok() && anew) (void)disconnect_and_wait(key, *number);
         return status;
       },
@@ -323,8 +324,12 @@ void NbdKernel::resized(uint64_t id, Done done) {
         if (!served) return Error(Code::not_found, "the volume has no device");
         auto described = description(key);
         described.size_bytes = size;
+        // Some kernels forget the read-ahead when the size changes.
+        const uint64_t read_ahead = read_ahead_of(node_of(number));
         SP_CHECK(nbd_netlink::resize(number, described));
-        return wait_for_size(number, size);
+        SP_CHECK(wait_for_size(number, size));
+        set_read_ahead(node_of(number), read_ahead);
+        return ok_status();
       },
       std::move(done));
 }

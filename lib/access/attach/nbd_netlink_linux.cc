@@ -12,6 +12,7 @@
 #include <span>
 
 #include "access/attach/nbd_protocol.h"
+#include "platform/base/limits.h"
 #include "platform/base/units.h"
 
 namespace sp::attach::nbd_netlink {
@@ -191,7 +192,12 @@ Result<os::Fd> negotiate(const std::string& socket_path, const std::string& expo
   SP_CHECK(receive_all(socket, chosen));
   nbd::BigReader reader(chosen);
   device.size_bytes = reader.number<uint64_t>();
-  device.export_flags = reader.number<uint16_t>();
+  // What is acknowledged is durable. A kernel that is not offered flushes sends none.
+  device.export_flags = static_cast<uint16_t>(reader.number<uint16_t>() &
+                                              ~(nbd::export_send_flush | nbd::export_send_fua));
+  // So that the kernel hands over a large write without waiting for each part to be taken.
+  const int send_bytes = 2 * limits::io_bytes_max;
+  ::setsockopt(socket.number(), SOL_SOCKET, SO_SNDBUFFORCE, &send_bytes, sizeof send_bytes);
   return socket;
 }
 

@@ -81,11 +81,14 @@ Status wait_for(const std::string& path) {
   return Error(Code::timed_out, path + " did not appear");
 }
 
-Result<uint32_t> add(uint64_t key, uint64_t size_bytes, uint32_t sector_bytes, bool read_only) {
+Result<uint32_t> add(uint64_t key, uint64_t size_bytes, uint32_t sector_bytes,
+                     const DeviceSpec& spec) {
+  const uint32_t request_bytes =
+      spec.has_large_requests ? UblkQueue::buffer_bytes : UblkQueue::old_buffer_bytes;
   ublk::DeviceInfo info{};
   info.queue_count = 1;
   info.queue_depth = limits::ublk_queue_depth;
-  info.buffer_bytes_max = UblkQueue::buffer_bytes;
+  info.buffer_bytes_max = request_bytes;
   info.device = ublk::any_device;
   info.flags = wanted_features | ublk::feature_ioctl_encoding;
   info.server_flags = mark | key;
@@ -100,12 +103,12 @@ Result<uint32_t> add(uint64_t key, uint64_t size_bytes, uint32_t sector_bytes, b
   ublk::Parameters parameters{};
   parameters.size = sizeof parameters;
   parameters.types = ublk::type_basic | ublk::type_discard;
-  parameters.attributes = read_only ? ublk::attribute_read_only
-                                    : 0;  // no volatile cache: what is acknowledged is durable
+  parameters.attributes = spec.read_only ? ublk::attribute_read_only
+                                         : 0;  // no volatile cache: what is acknowledged is durable
   parameters.logical_shift = static_cast<uint8_t>(std::countr_zero(sector_bytes));
   parameters.physical_shift = parameters.minimal_shift = std::countr_zero(limits::block_bytes);
   parameters.optimal_shift = 16;
-  parameters.max_sectors = UblkQueue::buffer_bytes / 512;
+  parameters.max_sectors = request_bytes / 512;
   parameters.device_sectors = size_bytes / 512;
   parameters.discard_granularity = limits::block_bytes;
   parameters.max_discard_sectors = parameters.max_write_zeroes_sectors = (1u << 30) / 512;
@@ -225,7 +228,7 @@ void Ublk::make(const DeviceSpec& spec, uint32_t sector_bytes,
                 const std::shared_ptr<Setup>& setup) {
   jobs_.run(
       [setup, spec, sector_bytes, key = keys_.of(spec.id)]() -> Status {
-        SP_TRY(setup->number, add(key, setup->size_bytes, sector_bytes, spec.read_only));
+        SP_TRY(setup->number, add(key, setup->size_bytes, sector_bytes, spec));
         return ok_status();
       },
       [this, id = spec.id, setup](Status status) {
@@ -242,6 +245,7 @@ void Ublk::make(const DeviceSpec& spec, uint32_t sector_bytes,
               SP_CHECK(control(ublk::start_device, number, nullptr, 0,
                                static_cast<uint64_t>(::getpid()), "start the ublk device"));
               SP_CHECK(wait_for(node_of(number)));
+              set_read_ahead(node_of(number));
               return check_device(node_of(number), size);
             },
             std::move(setup->created));

@@ -20,7 +20,8 @@ constexpr uint32_t depth = limits::ublk_queue_depth;
 constexpr size_t sector_bytes = 512;  // in which the kernel counts, whatever the device has
 constexpr auto submit_pause = std::chrono::milliseconds(1);
 constexpr size_t all_buffers_bytes = size_t{depth} * UblkQueue::buffer_bytes;
-// A device is quiet if it moves less than all_buffers_bytes in this time.
+// A device is quiet if it moves less than so many bytes in this time.
+constexpr size_t quiet_bytes = 32 << 20;
 constexpr auto quiet_period = std::chrono::seconds(5);
 constexpr int drop_locked_pages = 24;  // MADV_DONTNEED_LOCKED, which glibc has only since 2.36
 
@@ -71,6 +72,7 @@ Status UblkQueue::set_up(uint32_t device_number) {
                          MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (buffers == MAP_FAILED) return os::system_error("memory for requests", errno);
   buffers_ = static_cast<std::byte*>(buffers);
+  ::madvise(buffers, all_buffers_bytes, MADV_NOHUGEPAGE);  // most requests use few of their pages
   if (const int error = io_uring_queue_init(depth, &ring_, 0); error < 0)
     return os::system_error("make an io_uring", -error);
   ring_made_ = true;
@@ -168,7 +170,7 @@ Status UblkQueue::submit() {
 
 void UblkQueue::release_when_quiet() {
   release_.arm(quiet_period, [this] {
-    const bool is_quiet = std::exchange(recent_bytes_, 0) < all_buffers_bytes;
+    const bool is_quiet = std::exchange(recent_bytes_, 0) < quiet_bytes;
     has_pages_ = !(is_quiet && release_buffers());
     if (has_pages_) release_when_quiet();
   });

@@ -165,12 +165,15 @@ bool Servers::has_room(const Link& link) const {
 
 void Servers::pump(Link& link) {
   while (!link.waiting.empty() && has_room(link)) send(link, link.waiting.pop());
+  pump_bulk(link);
 }
 
 void Servers::send(Link& link, Waiting request) {
   if (wire::protocol_of(request.message.type) > link.connection->protocol() &&
-      !make_older(request.message))
+      !make_older(request.message)) {
+    link.bulk[static_cast<size_t>(request.charge.kind)].window.forget(request.charge.bytes);
     return refuse(link, std::move(request));
+  }
   if (link.free_slots.empty()) {
     link.free_slots.push_back(static_cast<uint32_t>(link.slots.size()));
     link.slots.emplace_back();
@@ -179,6 +182,7 @@ void Servers::send(Link& link, Waiting request) {
   link.free_slots.pop_back();
   Slot& slot = link.slots[index];
   slot.used = true;
+  slot.charge = request.charge;
   slot.since = host_.clock.recent();
   slot.reply = std::move(request.reply);
   request.message.request = uint64_t{++slot.round} << 32 | index;
@@ -197,12 +201,14 @@ void Servers::refuse(Link& link, Waiting request) {
 void Servers::received(Link& link, wire::Message message) {
   link.heard = host_.clock.recent();
   if (wire::is_of_detour(message.type)) return take_detour_message(link, message);
+  if (message.type == wire::MessageType::small_requests) return note_small_requests_at(link);
   const auto index = static_cast<uint32_t>(message.request);
   const auto round = static_cast<uint32_t>(message.request >> 32);
   if (index >= link.slots.size() || !link.slots[index].used || link.slots[index].round != round)
     return;
   Slot& slot = link.slots[index];
   slot.used = false;
+  if (slot.charge.bytes != 0) end_charge(link, slot);
   if (link.heard - slot.since >= limits::request_timeout / 2) link.answered_late = link.heard;
   Reply reply = std::move(slot.reply);
   link.free_slots.push_back(index);
@@ -230,6 +236,10 @@ void Servers::lost(Link& link, const Error& why) {
   link.slots.clear();
   link.free_slots.clear();
   while (!link.waiting.empty()) ended.push_back(link.waiting.pop().reply);
+  for (BulkQueue& queue : link.bulk) {
+    while (!queue.waiting.empty()) ended.push_back(queue.waiting.pop().reply);
+    queue.window = {};
+  }
   link.backoff = std::clamp<io::Duration>(link.backoff * 2, limits::reconnect_backoff_min,
                                           limits::reconnect_backoff_max);
   // Dialled again when somebody asks, but not before the pause is over.
@@ -248,8 +258,10 @@ void Servers::lost(Link& link, const Error& why) {
 
 size_t Servers::open_requests() const {
   size_t open = 0;
-  for (const auto& [id, link] : links_)
+  for (const auto& [id, link] : links_) {
     open += link->waiting.size() + link->slots.size() - link->free_slots.size();
+    for (const BulkQueue& queue : link->bulk) open += queue.waiting.size();
+  }
   return open;
 }
 
@@ -277,6 +289,7 @@ void Servers::tick() {
              (is_overdue(*link, slot, now) || SP_BUGGIFY(client_gives_up_early, host_));
     });
     link->is_loaded = false;
+    watch_bulk(*link);
     const bool silent = is_silent(*link);
     if (overdue || silent) {
       const Error why(Code::timed_out, "the server does not answer");

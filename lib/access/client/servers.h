@@ -6,6 +6,9 @@
 // map says. At most limits::client_window_per_server requests are in flight to one server; the rest
 // waits, and the volumes take turns. Requests are never repeated here.
 //
+// While small requests are about, here or at a server, large ones wait for a BulkWindow. So the
+// small ones pass them.
+//
 // A server that owes answers and says nothing is asked whether it is there. One that does not
 // answer, or cannot be reached, although the map has it up, is spoken to through another server
 // (wire/detour.h) until the direct way works again, which is tried with growing pauses: the way may
@@ -14,11 +17,13 @@
 // A server of the own node is reached through shared memory. If that fails, the client uses TCP,
 // and tries again with growing pauses. Thread rule: one reactor.
 #pragma once
+#include <array>
 #include <map>
 #include <memory>
 #include <optional>
 #include <vector>
 
+#include "access/client/bulk_window.h"
 #include "access/client/meters.h"
 #include "access/client/read_choice.h"
 #include "access/client/volume.h"
@@ -44,6 +49,13 @@ class Servers {
   Meters& meters() { return meters_; }
   // message.request is filled in here. `volume`: whose turn it takes, or 0.
   void request(const map::Service& server, VolumeId volume, wire::Message message, Reply reply);
+  // The same for a piece of a large operation. `bytes`: what it counts for in its window.
+  enum class Bulk : uint8_t { read, write, discard };
+  void request_bulk(const map::Service& server, VolumeId volume, wire::Message message, Bulk kind,
+                    uint32_t bytes, Reply reply);
+  void release_bulk();  // what waits for a window leaves now, so that nothing later passes it
+  void note_small_request(io::Instant now);
+  bool has_small_requests() const { return host_.clock.recent() < any_small_until_; }
   // Whether a request would leave at once, without a detour, over a connection with little load.
   // Starts to connect if there is no connection. The server must know the message `needed`.
   bool takes_direct_write(const map::Service& server, wire::MessageType needed);
@@ -65,7 +77,13 @@ class Servers {
   std::vector<ServiceId> unreachable() const;
 
  private:
+  struct Charge {  // of a request to a window
+    Bulk kind = Bulk::read;
+    uint32_t bytes = 0;  // 0: none
+    uint32_t round = 0;
+  };
   struct Slot {
+    Charge charge;
     Reply reply;
     uint32_t round = 0;
     bool used = false;
@@ -74,6 +92,14 @@ class Servers {
   struct Waiting {
     wire::Message message;
     Reply reply;
+    Charge charge{};
+    VolumeId volume = 0;  // of one with a charge
+  };
+  struct BulkQueue {
+    BulkWindow window;
+    Turns<VolumeId, Waiting> waiting;
+    uint32_t next_bytes = 0;  // of the request that was taken last
+    bool has_moved = true;    // since the last tick
   };
   struct Link {
     explicit Link(io::Reactor& reactor) : redial(reactor) {}
@@ -104,6 +130,8 @@ class Servers {
     std::vector<Slot> slots;
     std::vector<uint32_t> free_slots;
     Turns<VolumeId, Waiting> waiting;
+    std::array<BulkQueue, 3> bulk;           // by Bulk
+    io::Instant small_until{INT64_MIN / 2};  // as the server says
   };
   Link& link_to(const map::Service& server);
   void dial(Link& link);
@@ -118,6 +146,13 @@ class Servers {
   void tick();
   static bool is_overdue(const Link& link, const Slot& slot, io::Instant now);
   bool is_silent(Link& link);
+  // servers_bulk.cc
+  bool holds_bulk_back(const Link& link) const;
+  void note_small_requests_at(Link& link);
+  void pump_bulk(Link& link);
+  void end_charge(Link& link, Slot& slot);
+  void watch_bulk(Link& link);
+  void release(Link& link, BulkQueue& queue);
   // servers_local.cc
   bool is_local_due(const Link& link) const;
   void dial_locally(Link& link);
@@ -139,7 +174,8 @@ class Servers {
   Link* replying_ = nullptr;  // the link of the newest reply
   std::map<ServiceId, std::unique_ptr<Link>> links_;
   std::map<DiskId, std::shared_ptr<ReadChoice>> read_choices_;
-  uint64_t detour_last_ = 0;  // number given to one
+  uint64_t detour_last_ = 0;                                                 // number given to one
+  io::Instant small_until_{INT64_MIN / 2}, any_small_until_{INT64_MIN / 2};  // here; or at a server
   io::Timer tick_timer_;
 };
 

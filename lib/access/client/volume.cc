@@ -15,6 +15,8 @@ namespace {
 
 // From so many numbers behind the oldest open one on, each set is told of its own oldest.
 constexpr size_t numbers_open_many = 4096;
+// A discard of so many objects first asks which of them hold anything.
+constexpr uint64_t absent_objects_min = 2;
 // Zeros among other data are discarded from so many blocks on; fewer are not worth a request.
 constexpr size_t zero_run_blocks = 16;
 
@@ -160,6 +162,7 @@ void VolumeImpl::close(const VolumeHandle& handle) {
   close_meter(handle);
   closed_ = true;
   end_local_reads();
+  if (!pieces_.empty()) servers_->release_bulk();
   pieces_.clear();
   waiting_.clear();
   again_.clear();
@@ -189,6 +192,12 @@ void VolumeImpl::start(Operation&& asked, uint64_t size) {
   operation->error = refusal(kind, offset, size);
   ++operations_open_;
   if (operation->error || size == 0) return end_later(operation);
+  if (size <= BulkWindow::small_bytes_max && kind != Kind::discard)
+    servers_->note_small_request(now);
+  // Not so many pieces that the small requests would wait for a place among them.
+  const bool cuts = changes(kind) && servers_->has_small_requests() &&
+                    pieces_.size() < servers_->tuning().pieces_started_max / 2;
+  const uint64_t piece_bytes_max = cuts ? BulkWindow::piece_bytes : limits::io_bytes_max;
   const uint32_t draw = SP_BUGGIFY(client_pieces_small, host_);
   const uint64_t small = (1 + draw % 8) * uint64_t{limits::block_bytes};
   for (uint64_t at = 0; at < size;) {
@@ -198,7 +207,7 @@ void VolumeImpl::start(Operation&& asked, uint64_t size) {
     Piece piece;
     piece.discards = kind == Kind::discard;
     if (kind == Kind::write) length = leading_run(from.subspan(at, length), piece.discards);
-    if (!piece.discards) length = std::min<uint64_t>(length, limits::io_bytes_max);
+    if (!piece.discards) length = std::min(length, piece_bytes_max);
     if (draw != 0) length = std::min(length, small);
     piece.operation = operation;
     piece.id = ++last_id_;
@@ -206,6 +215,8 @@ void VolumeImpl::start(Operation&& asked, uint64_t size) {
     piece.first_block = static_cast<uint16_t>(in_object / limits::block_bytes);
     piece.block_count = static_cast<uint16_t>(length / limits::block_bytes);
     piece.at = at;
+    piece.may_be_absent = kind == Kind::discard && length == limits::object_bytes &&
+                          size >= absent_objects_min * limits::object_bytes;
     piece.since = now;
     if (pieces_.empty()) oldest_since_ = piece.since;
     ++operation->pieces_open;
@@ -331,14 +342,21 @@ void VolumeImpl::send(Piece& piece) {
     trace(piece, piece.attempts == 0 ? "sent" : "sent again",
           "set " + std::to_string(to.set.index) + " epoch " + std::to_string(to.epoch) +
               " server " + std::to_string(to.server->id.node));
+  if (std::exchange(piece.may_be_absent, false)) return ask_absent(piece, to);
   if (send_direct(piece, to)) return;
   if (piece.operation->kind == Kind::read && send_local(piece, to)) return;
   piece.has_own_primary = is_own(to.server->id);
-  servers_->request(
-      *to.server, options_.volume, make_request(piece, to),
-      [weak = weak_from_this(), owners = owners_, id = piece.id](Result<wire::Message> message) {
-        if (const auto self = still_at(weak, owners)) self->replied(id, std::move(message));
-      });
+  auto answered = [weak = weak_from_this(), owners = owners_,
+                   id = piece.id](Result<wire::Message> message) {
+    if (const auto self = still_at(weak, owners)) self->replied(id, std::move(message));
+  };
+  if (piece.operation->size < BulkWindow::piece_bytes || piece.attempts > 0)
+    return servers_->request(*to.server, options_.volume, make_request(piece, to), answered);
+  using Bulk = Servers::Bulk;
+  const Bulk kind = changes(piece.operation->kind) ? Bulk::write : Bulk::read;
+  servers_->request_bulk(
+      *to.server, options_.volume, make_request(piece, to), piece.discards ? Bulk::discard : kind,
+      piece.discards ? BulkWindow::piece_bytes : piece.block_count * limits::block_bytes, answered);
 }
 
 wire::Message VolumeImpl::make_request(Piece& piece, const Route& route) {

@@ -110,6 +110,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
     size_t at = 0;        // bytes into the operation
     uint64_t number = 0;  // of a write that servers may know of
     bool discards = false;
+    bool may_be_absent = false;  // it discards a whole object, and that was not asked yet
     Buffer data;
     std::vector<uint64_t> crcs;
     bool checksum_failed = false;
@@ -162,6 +163,10 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   void ask(uint32_t object, Operation question);
   void take_answer(Piece& piece, const wire::Message& message);
   void rest(Piece& piece, bool soon, std::string why);
+  // volume_absent.cc
+  void ask_absent(const Piece& piece, const Route& to);
+  void send_absent_questions();
+  void take_absent(const std::vector<uint64_t>& ids, const Result<wire::Message>& message);
   // volume_direct.cc
   bool send_direct(Piece& piece, const Route& to);  // false: it is an ordinary write
   bool gains_from_direct(const Piece& piece, const Route& to, HeldGrant& grant);
@@ -244,6 +249,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   mutable std::map<SetId, map::DiskSet>
       newer_rows_;  // learnt from refusals, until the map has them
   io::Timer timer_;
+  std::map<ServiceId, std::vector<uint64_t>> absent_questions_;  // pieces, until the turn ends
   std::map<SetId, HeldGrant> grants_;
   DirectGain direct_gain_;
   io::Timer direct_timer_{host_.reactor};

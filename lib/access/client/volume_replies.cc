@@ -202,6 +202,7 @@ void VolumeImpl::follow(const member::View& member, std::shared_ptr<Servers> ser
   root_ = 0;
   newer_rows_.clear();
   grants_.clear();
+  absent_questions_.clear();
   number_all_again();
   for (auto& [id, piece] : pieces_) {
     piece.object.volume = options.volume;

@@ -24,6 +24,7 @@ DiskConfig disk_config(uint64_t size_bytes, uint32_t logical_sector_bytes) {
           .logical_sector_bytes = logical_sector_bytes,
           .physical_exponent = static_cast<uint8_t>(std::countr_zero(per_block)),
           .io_sectors_min = static_cast<uint16_t>(per_block),
+          .io_sectors_best = limits::io_bytes_max / logical_sector_bytes,
           .queues = queues_max,
           .discard_sectors_max = discard_bytes_max / sector_bytes,
           .discard_ranges_max = 1,

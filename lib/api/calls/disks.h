@@ -17,6 +17,17 @@ struct DiskSetDescription {
   }
 };
 
+struct SpDiskJournal {
+  static constexpr CallInfo call{
+      "POST", "SpDiskJournal/{disk}",
+      "Give a hard disk the journal at this path, or none if it is empty.", needs(Role::admin)};
+  std::string disk{}, path{};
+  void fields(Schema& v) {
+    v.path(disk);
+    v("path", path);
+  }
+};
+
 struct DiskForget {
   static constexpr CallInfo call{"POST", "DiskForget/{disk}",
                                  "Remove a disk from the cluster permanently.",

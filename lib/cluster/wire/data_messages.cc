@@ -1,5 +1,6 @@
 #include "cluster/wire/data_messages.h"
 
+#include "cluster/wire/absent_messages.h"
 #include "cluster/wire/block_messages.h"
 #include "cluster/wire/codec.h"
 #include "cluster/wire/copy_read_messages.h"
@@ -55,6 +56,13 @@ SP_BODY(ReadReply) {
   crcs(c, m.crcs);
   c(m.current), c.text(m.text, text_max);
 }
+
+SP_BODY(AskAbsent) {
+  c(m.volume), c(m.attachment), c(m.place), c(m.oldest_open_operation);
+  c.list(m.objects, absent_objects_max);
+}
+
+SP_BODY(AbsentReply) { c.list(m.others, absent_objects_max); }
 
 SP_BODY(AskPermits) { c(m.volume), c(m.attachment), c(m.first_operation); }
 
@@ -243,6 +251,10 @@ SP_BODY(UsageReply) {
   c.list(m.held, limits::usage_rows_max), c.list(m.alone, limits::usage_rows_max);
   c(m.next), c(m.last), c.text(m.text, text_max), c.since(9, m.coded);
 }
+
+SP_BODY(SetJournal) { c(m.disk), c.text(m.path, journal_path_bytes_max); }
+
+SP_BODY(SetJournalReply) { c(m.is_held), c(m.is_busy), c.text(m.failure, reply_text_max); }
 
 SP_BODY(Retrim) { c(m.disk); }
 

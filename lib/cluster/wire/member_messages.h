@@ -55,6 +55,11 @@ struct Stranger {  // a disk that is here and not taken for what it says
   std::string device;
   std::string why;  // for people, with what to do
 };
+struct JournalNews {  // of a hard disk (disk/journal_disk.h)
+  std::string path;   // empty: it has none
+  uint64_t bytes = 0, bytes_used = 0;
+  std::string problem;  // why it is not in use
+};
 struct DiskNews {  // how one disk is
   DiskId disk = 0;
   uint64_t latency_us = 0;  // that nearly all of its requests took lately
@@ -65,6 +70,7 @@ struct DiskNews {  // how one disk is
   uint64_t scrub_bytes_per_second = 0;  // 0: none runs
   uint16_t runs_per_mib = 0;            // from protocol version 11 on; 0: not known
   bool is_packing = false;              // likewise: a pass that was asked for
+  JournalNews journal;                  // from protocol version 12 on
 };
 struct LostRange {  // no copy that could be asked has it whole
   VolumeId layer = 0;

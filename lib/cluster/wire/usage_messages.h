@@ -48,4 +48,17 @@ struct RetrimReply {
       false;  // else the drive takes no discards, or the feature level is too low to pack
 };
 
+// To the server of a disk: it is to use this journal, or none if the path is empty. The reply comes
+// when that is so.
+constexpr uint32_t level_of_journals = 11, journal_path_bytes_max = 255;
+struct SetJournal {
+  DiskId disk = 0;
+  std::string path;
+};
+struct SetJournalReply {
+  bool is_held = false;  // by this server
+  bool is_busy = false;  // with another change of its journal
+  std::string failure;
+};
+
 }  // namespace sp::wire

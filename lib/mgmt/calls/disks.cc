@@ -40,7 +40,7 @@ void put_base(Json& json, const map::Disk& disk, std::string_view drained, bool 
   json.key("generationLeft").number(up ? -1 : 0);
 }
 
-void put_up(Json& json, const map::Disk& disk, const member::DiskReport& usage) {
+void put_up(Json& json, const map::Disk& disk, const member::DiskReport& usage, bool is_journaled) {
   json.put("device", disk.device).put_boolean("empty", usage.objects_used == 0);
   json.put_number("entriesAllocated", usage.blocks_used)
       .put_number("entriesCount", usage.blocks_total);
@@ -59,8 +59,8 @@ void put_up(Json& json, const map::Disk& disk, const member::DiskReport& usage) 
   json.put_number("agCount", groups)
       .put_number("agAllocated", groups - free)
       .put_number("agFree", free);
-  for (const char* no : {"isWbc", "journaled", "noFlush", "noFua", "noTrim"})
-    json.put_boolean(no, false);
+  json.put_boolean("isWbc", false).put_boolean("journaled", is_journaled);
+  for (const char* no : {"noFlush", "noFua", "noTrim"}) json.put_boolean(no, false);
 }
 
 void put_disk(Json& json, const map::Map& map, const map::Disk& disk,
@@ -72,7 +72,8 @@ void put_disk(Json& json, const map::Map& map, const map::Disk& disk,
   json.begin_object();
   put_base(json, disk, states.drained(disk.id), up);
   if (up || described) {
-    put_up(json, disk, used == usage.end() ? none : used->second);
+    put_up(json, disk, used == usage.end() ? none : used->second,
+           states.news(disk.id).journal.bytes != 0);
     states.put_scrubbing(json, disk.id);
   }
   states.put_state(json, disk.id);

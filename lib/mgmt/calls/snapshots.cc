@@ -242,7 +242,7 @@ Task<Status> revert_and_keep(Context& context, VolumeId volume, map::Command rev
   map::OpenCut open{.created_ms = context.time_ms()};
   add_to_cut(context, open, {volume});
   const std::string name = open.items[0].name;
-  SP_AWAIT(const auto kept, take_snapshots(context, open));
+  SP_AWAIT(const auto kept, take_snapshots(context, open, false));
   SP_AWAIT(const auto reverted, context.try_propose(std::move(revert)));
   if (!reverted.refusal)
     context.note(fmt::format("what the volume held is in the trash, as snapshot {}", name));

@@ -89,7 +89,10 @@ void DiskStates::put_state(Json& json, DiskId disk) const {
       .put_number("blocksLost", news.blocks_lost)
       .put_number("latencyUs", news.latency_us)
       .put_number("runsPerMib", news.runs_per_mib)
-      .put_boolean("packing", news.is_packing);
+      .put_boolean("packing", news.is_packing)
+      .put("journal", news.journal.path)
+      .put_number("journalBytes", news.journal.bytes)
+      .put_number("journalUsedBytes", news.journal.bytes_used);
   drives_.put_drive(json, disk);
 }
 

@@ -20,9 +20,9 @@ class DiskStates {
   std::string_view drained(DiskId disk) const;        // on, off or paused
   void put_scrubbing(Json& json, DiskId disk) const;  // those of UpDiskSummary
   void put_state(Json& json, DiskId disk) const;      // those that are ours alone
+  const wire::DiskNews& news(DiskId disk) const;
 
  private:
-  const wire::DiskNews& news(DiskId disk) const;
   const map::DiskCare& care(DiskId disk) const;
 
   const map::Map& map_;

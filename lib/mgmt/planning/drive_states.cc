@@ -35,7 +35,7 @@ bool is_worse_drive(const wire::DriveNews& a, const wire::DriveNews& b) {
 // "memory" or "model"; empty for a disk that lies on a drive.
 std::string_view way_without_drive(const map::Disk& disk) {
   if (disk.device.starts_with("memory:")) return "memory";
-  return disk.device.starts_with("model:") ? "model" : "";
+  return disk.device.starts_with("model") ? "model" : "";
 }
 
 bool asks_for_direct(const map::Disk& disk) { return disk.device.starts_with("nvme:"); }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mgmt/planning/object_room.h"
 #include "mgmt/planning/snapshot_names.h"
 
 namespace sp::mgmt {
@@ -34,6 +35,30 @@ Error snapshot_not_taken() {
           "('sp-status' says which); nothing has changed; try again"};
 }
 
+std::set<DiskId> disks_to_check(const map::Map& map, const map::OpenCut& open) {
+  std::set<GroupId> groups;
+  for (const auto& item : open.items) groups.insert(map.volumes.at(item.volume).group);
+  return disks_near_object_limit(map, groups);
+}
+
+// Without reports the snapshot is taken: it may be needed most when nodes do not answer.
+Task<Status> check_objects(Context& context, std::set<DiskId> disks) {
+  if (disks.empty()) co_return {};
+  SP_AWAIT_VALUE(const Result<Reports> reports, context.reports());
+  if (!reports.ok()) co_return {};
+  for (const auto& [disk, percent] :
+       objects_percent_after_snapshot(context.map(), disk_usage(*reports))) {
+    if (percent <= objects_percent_for_snapshots || !disks.contains(disk)) continue;
+    co_return Error(
+        Code::no_space,
+        fmt::format("the snapshot was not taken: the writes after it could fill disk {} to {} % of "
+                    "its objects, and would then stop. Delete snapshots and empty the trash, or "
+                    "add disks",
+                    disk, percent));
+  }
+  co_return {};
+}
+
 Task<Status> wait_until_taken(Context& context, std::vector<VolumeId> ids) {
   const auto is_open = [&context](VolumeId id) { return map::in_open_cut(context.map(), id); };
   SP_AWAIT(const bool is_closed,
@@ -61,9 +86,13 @@ void add_to_cut(Context& context, map::OpenCut& open, map::OpenCut::Item item) {
   open.items.push_back(std::move(item));
 }
 
-Task<Result<std::vector<VolumeId>>> take_snapshots(Context& context, map::OpenCut open) {
+Task<Result<std::vector<VolumeId>>> take_snapshots(Context& context, map::OpenCut open,
+                                                   bool needs_objects) {
   // Before anything is agreed: afterwards there would be no way to tell what became of it.
   SP_CO_CHECK(context.check_may_wait());
+  if (needs_objects) {
+    SP_AWAIT_CHECK(check_objects(context, disks_to_check(context.map(), open)));
+  }
   SP_AWAIT_CHECK(context.propose(open));
   std::vector<VolumeId> ids = snapshots_of(context.map(), open);
   if (ids.size() != open.items.size()) co_return snapshot_not_taken();

@@ -11,8 +11,10 @@ namespace sp::mgmt {
 void add_to_cut(Context& context, map::OpenCut& open, map::OpenCut::Item item);
 
 // Proposes `open`, and waits until the cut is closed as taken. Yields the ids of the snapshots, in
-// the order of the items. Ends the turn as soon as the cut is open.
-Task<Result<std::vector<VolumeId>>> take_snapshots(Context& context, map::OpenCut open);
+// the order of the items. Ends the turn as soon as the cut is open. `needs_objects`: Code::no_space
+// if the writes after it could reach the limit of a disk (planning/object_room.h).
+Task<Result<std::vector<VolumeId>>> take_snapshots(Context& context, map::OpenCut open,
+                                                   bool needs_objects = true);
 
 // The same for a volume that becomes a snapshot itself.
 Task<Status> freeze_volume(Context& context, map::FreezeVolume freeze);

@@ -9,6 +9,7 @@
 #include "api/fields.h"
 #include "cluster/map/lineage.h"
 #include "cluster/map/suspension.h"
+#include "cluster/wire/usage_messages.h"
 #include "platform/base/units.h"
 
 namespace sp::mgmt {
@@ -39,10 +40,34 @@ void look_at_disk(const map::Disk& disk, const wire::DiskNews& news, int64_t now
                   fmt::format("{}: {} blocks were damaged, and are mended: replace it before it "
                               "fails",
                               who, news.blocks_repaired));
+  if (!news.journal.problem.empty())
+    findings.warn(FindingCode::journal,
+                  fmt::format("{} works without its journal {}, so its writes are slow: {}", who,
+                              news.journal.path, news.journal.problem));
   // Never verified in full, it counts from the beginning. A date far ahead is of a wrong clock.
   const int64_t last_ms = news.scrub_ended_ms != 0 ? news.scrub_ended_ms : news.scrub_begun_ms;
   if (last_ms != 0 && std::abs(now_ms - last_ms) > scrub_late_ms)
     late.push_back(std::to_string(disk.id));
+}
+
+// Virtual drives often claim to rotate, and name no model.
+void find_without_journal(const map::Map& map, const std::vector<member::ServiceReport>& reports,
+                          Findings& findings) {
+  if (map.cluster.feature_level < wire::level_of_journals) return;
+  std::vector<std::string> names;
+  for (const auto& service : reports) {
+    for (const wire::DiskNews& news : service.report.news.disks) {
+      const auto disk = map.disks.find(news.disk);
+      if (disk != map.disks.end() && !disk->second.solid_state && !disk->second.model.empty() &&
+          news.journal.path.empty())
+        names.push_back(std::to_string(news.disk));
+    }
+  }
+  if (names.empty()) return;
+  findings.note(FindingCode::journal,
+                fmt::format("hard disk{} {} {} no journal on flash, so each write waits for a seek",
+                            names.size() == 1 ? "" : "s", some_of(names),
+                            names.size() == 1 ? "has" : "have"));
 }
 
 // A volume or snapshot whose newest content the layer is, or who has written it.
@@ -100,6 +125,7 @@ void find_sick(const map::Map& map, const std::vector<member::ServiceReport>& re
 
 void disk_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                    int64_t now_ms, Findings& findings) {
+  find_without_journal(map, reports, findings);
   std::vector<std::string> late;
   for (const auto& service : reports) {
     for (const wire::DiskNews& news : service.report.news.disks) {

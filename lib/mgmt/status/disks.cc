@@ -5,7 +5,7 @@
 
 #include "cluster/map/suspension.h"
 #include "mgmt/planning/down_reasons.h"
-#include "mgmt/planning/room.h"
+#include "mgmt/planning/object_room.h"
 #include "mgmt/status/encryption_warnings.h"
 #include "mgmt/status/parts.h"
 #include "platform/base/limits.h"
@@ -83,6 +83,23 @@ void find_full(const std::map<DiskId, Filling>& filling, Findings& findings) {
                   "what frees how much space: run sp-volume space, and sp-snap space");
 }
 
+void find_few_objects(const map::Map& map, const Reports& reports, Findings& findings) {
+  if (map.cluster.feature_level < level_of_object_room) return;
+  std::vector<std::string> names;
+  uint64_t most = 0;
+  for (const auto& [id, percent] : objects_percent_after_snapshot(map, disk_usage(reports))) {
+    if (percent < limits::fill_percent_warning) continue;
+    names.push_back(std::to_string(id));
+    most = std::max(most, percent);
+  }
+  if (names.empty()) return;
+  findings.warn(FindingCode::disk_full,
+                fmt::format("after another snapshot, disk{} {} could be {} % full of objects, so "
+                            "snapshots {} refused: delete snapshots, or add disks",
+                            names.size() == 1 ? "" : "s", some_of(names), most,
+                            most > objects_percent_for_snapshots ? "are" : "will soon be"));
+}
+
 }  // namespace
 
 std::string with_disks(const map::Map& map, const std::function<bool(const map::Disk&)>& chosen) {
@@ -114,6 +131,7 @@ FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, Fin
     if (of_disk.percent >= limits::fill_percent_warning) filling[id] = of_disk;
   }
   find_full(filling, findings);
+  find_few_objects(map, reports, findings);
   put_counts(json, "disks", up, map.disks.size());
   json.key("space")
       .begin_object()

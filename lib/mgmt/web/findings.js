@@ -35,6 +35,7 @@ export const firstCommands = {
   'DISK-LOCKED': 'sp-encrypt status',
   'ENCRYPTION': 'sp-encrypt status',
   'DISK-FULL': 'sp-volume space',
+  'JOURNAL': 'sp-disk list',
   'TRASH-EMPTIED': 'sp-kv list sp-trash-emptied',
   'DISK-DRAINED': 'sp-disk drain',
   'HEALING': 'sp-disk healing',

@@ -21,6 +21,9 @@ class Lifetime {
     };
   }
 
+  // For a loop of calls, each of which may destroy the object.
+  std::weak_ptr<char> watch() const { return alive_; }
+
  private:
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 };

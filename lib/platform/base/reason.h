@@ -29,7 +29,8 @@ enum class Reason : unsigned char {
   level_too_low,      // the cluster needs a higher feature level for the request
   level_unsupported,  // a service is too old for the requested feature level
   bad_frame,
-  hopeless_share,  // another attempt to serve the NFS share would fail too
+  journal_missing,  // a disk cannot be opened until its journal is back
+  hopeless_share,   // another attempt to serve the NFS share would fail too
 };
 
 }  // namespace sp

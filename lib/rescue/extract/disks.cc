@@ -41,14 +41,23 @@ struct Opening : std::enable_shared_from_this<Opening> {
     options.mode = io::OpenOptions::Mode::read_only;
     auto opened = host.disks.open(paths[at], options);
     if (!opened.ok()) return fail(std::move(opened).error());
-    devices.push_back(std::make_unique<disk::CipherDisk>(host.reactor, std::move(opened).value()));
+    devices.push_back(disk::stack_on(host, std::move(opened).value()));
     found->disks.emplace_back().path = paths[at];
     disk::unlock(*devices.back(), keys, disk::UnlockFor::reading,
                  [self = shared_from_this()](const disk::Unlocked& read) {
-                   if (!read.status.ok()) return self->fail(read.status.error());
+                   if (!read.status.ok()) return self->skip(read.status.error());
                    self->found->disks.back().superblock = *read.superblock;
                    self->read_state();
                  });
+  }
+
+  // The other disks may have all that is wanted. A locked one only lacks the right option.
+  void skip(const Error& why) {
+    if (paths.size() == 1 || why.code() == Code::not_authorised) return fail(why);
+    found->disks.back().problem = why.message();
+    maps.emplace_back();
+    ++at;
+    identify();
   }
 
   void read_state() {
@@ -70,12 +79,12 @@ struct Opening : std::enable_shared_from_this<Opening> {
   // Which state is the newest, and which disks have to do with it.
   void compare() {
     auto& disks = found->disks;
+    const auto first = std::ranges::find(disks, std::string(), &BareDisk::problem);
     for (const BareDisk& disk : disks)
-      if (disk.superblock.cluster != disks.front().superblock.cluster)
+      if (disk.problem.empty() && disk.superblock.cluster != first->superblock.cluster)
         return fail(Error(Code::invalid, disk.path + " is of cluster " +
-                                             hex(disk.superblock.cluster) + ", " +
-                                             disks.front().path + " of cluster " +
-                                             hex(disks.front().superblock.cluster) +
+                                             hex(disk.superblock.cluster) + ", " + first->path +
+                                             " of cluster " + hex(first->superblock.cluster) +
                                              ": name the disks of one cluster"));
     const auto age = [&](size_t i) {
       const map::Mark& mark = disks[i].mark;
@@ -91,7 +100,7 @@ struct Opening : std::enable_shared_from_this<Opening> {
     std::set<DiskId> seen;
     for (const size_t i : order) {
       BareDisk& disk = disks[i];
-      disk.problem = why_strange(disk);
+      if (disk.problem.empty()) disk.problem = why_strange(disk);
       if (disk.problem.empty() && !seen.insert(disk.superblock.disk).second)
         disk.problem =
             "another one of these is disk " + std::to_string(disk.superblock.disk) + " too";

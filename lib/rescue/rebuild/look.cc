@@ -111,7 +111,7 @@ struct Looking : std::enable_shared_from_this<Looking> {
     seen.emplace_back().path = source.path;
     auto opened = host.disks.open(source.path, {.mode = io::OpenOptions::Mode::read_only});
     if (!opened.ok()) return end(std::move(opened).error());
-    disk = std::make_unique<disk::CipherDisk>(host.reactor, std::move(opened).value());
+    disk = disk::stack_on(host, std::move(opened).value());
     const uint64_t whole = disk->size_bytes() / state_file_page_bytes * state_file_page_bytes;
     if (whole == 0) return end(Error(Code::not_found, source.path + " holds nothing of a cluster"));
     page = Buffer::allocate(state_file_page_bytes);

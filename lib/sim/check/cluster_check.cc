@@ -331,8 +331,8 @@ std::string Cluster::check_disks() {
 std::string Cluster::check_disk(DiskId id, const std::string& path) {
   auto disk = tools_->host().disks.open(path, {});
   SP_ASSERT(disk.ok());
-  auto device = std::make_unique<disk::CipherDisk>(tools_->host().reactor, std::move(disk).value());
-  if (setup.formats_encrypted || setup.disk_keys) {
+  auto device = disk::stack_on(tools_->host(), std::move(disk).value());
+  if (setup.formats_encrypted || setup.disk_keys || setup.journal_bytes != 0) {
     std::optional<Status> unlocked;
     disk::unlock(*device, keys_of_rescue(), disk::UnlockFor::reading,
                  [&unlocked](const disk::Unlocked& result) { unlocked = result.status; });

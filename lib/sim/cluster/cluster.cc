@@ -255,6 +255,8 @@ void Cluster::start_server(Node& node) {
   server.self = member.self;
   server.listen = {node.ip, server_port};
   server.disk_paths = process.paths;
+  if ((setup.hard_disks >> (node.id - 1) & 1) != 0)
+    server.describe_disk = [](const std::string&, map::Disk& row) { row.solid_state = false; };
   server.store = setup.tuning.store;
   server.disk_keys = setup.disk_keys;
   server.tuning = setup.tuning.serve;
@@ -532,6 +534,7 @@ void Cluster::tend() {
       end_beacon(node, Death::process);
       start_beacon(node);
     }
+    tend_journals(node);
     auto& server = node.server;
     if (replaces_disks && !is_unattended && server && server->up && server->server->all_opened() &&
         server->server->disks().size() != server->disks.size()) {

@@ -80,6 +80,10 @@ class Cluster : public ClusterProcesses {
   // What sp-disk-init does to a disk that nobody has open, again until it succeeds;
   // `done` gets the uuid.
   void format_disk(const std::string& path, DiskId id, std::function<void(uint64_t uuid)> done);
+  // Where the disk's journal is, if its server has it open and it has one.
+  std::string journal_of(const Node& node, DiskId disk) const;
+  // Gives an open disk a new journal, unless its journal is being changed.
+  void give_journal(Node& node, DiskId disk);
   // Without waiting; refusals are nobody's loss.
   void administrate(Management::Call call, Management::Done done = {});
   // Runs the world until it is answered. What went wrong, or nothing.
@@ -159,6 +163,7 @@ class Cluster : public ClusterProcesses {
   void add_server(Node& node);
   void add_clients(Node& node, uint32_t count, bool guests);
   void format_disks();
+  void tend_journals(Node& node);
   std::string form();
   member::Options management_options(NodeId node);
   std::string configure();
@@ -179,6 +184,7 @@ class Cluster : public ClusterProcesses {
   std::array<wire::ClusterKey, limits::nodes_max + 1> keys_;  // by node
   std::vector<map::Node> rows_;  // of the sp.toml that all nodes have which were there at first
   DiskId disk_last_ = 0;
+  uint32_t journal_last_ = 0;
   io::SimHost* tools_ = nullptr;
   AgreementCheck agreement_;
   struct Session {

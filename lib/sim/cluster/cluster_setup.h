@@ -27,7 +27,9 @@ struct ClusterSetup {
   uint32_t spare_nodes = 0;         // storage nodes that may join
   uint64_t older = 0;  // bit id - 1: the processes of this node begin with older_version
   bool older_disks_can_be_raised = false;  // these nodes format their disks as 1.2
-  uint64_t direct = 0;  // bit id - 1: the disks of this node are on direct drives
+  uint64_t direct = 0;         // bit id - 1: the disks of this node are on direct drives
+  uint64_t hard_disks = 0;     // bit id - 1: the disks of this node say that they rotate
+  uint64_t journal_bytes = 0;  // of the journal that each of these gets in service; 0: none
   uint32_t clients_per_node = 2;
   uint32_t volumes = 2;  // each begins at a client of its own; further clients are there to move to
   uint32_t guests = 0;   // clients, on the first client node, for volumes of administrators

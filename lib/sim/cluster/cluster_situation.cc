@@ -44,9 +44,10 @@ bool is_another(const map::Map* map, DiskId disk, const std::string& path, io::S
 }
 
 Health disk_health(const Cluster::ServerProcess& process, size_t place, io::SimWorld& world,
-                   const map::Map* map) {
+                   const map::Map* map, const std::string& journal) {
   if (!process.up || !process.server) return Health::gone;
   if (process.host->paused() || world.disks().hampered(process.paths[place])) return Health::ailing;
+  if (!journal.empty() && world.disks().hampered(journal)) return Health::ailing;
   const DiskId disk = process.disks[place];
   const auto held = process.server->disks();
   if (std::find(held.begin(), held.end(), disk) != held.end()) {
@@ -71,8 +72,11 @@ Situation Cluster::situation() {
     for (size_t to = 0; to < nodes.size() && !all_flows; ++to)
       row[to] = link_health(from.ip, nodes[to].ip, world);
     if (!from.server) continue;
-    for (size_t i = 0; i < from.server->disks.size(); ++i)
-      out.disks[from.server->disks[i]] = {from.id, disk_health(*from.server, i, world, out.map)};
+    for (size_t i = 0; i < from.server->disks.size(); ++i) {
+      const DiskId disk = from.server->disks[i];
+      out.disks[disk] = {from.id,
+                         disk_health(*from.server, i, world, out.map, journal_of(from, disk))};
+    }
   }
   for (const VolumeId volume : volumes) {
     const ClientProcess* const process = holder_of(volume);

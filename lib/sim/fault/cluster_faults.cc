@@ -76,6 +76,7 @@ void ClusterFaults::one(const Fault& fault) {
     case FaultKind::super: return damage_superblock(draws);
     case FaultKind::rot: return rot_disk(draws);
     case FaultKind::forget: return damage_beacon(draws);
+    case FaultKind::journal: return trouble_journal(draws);
     case FaultKind::mgmt: return trouble_management(draws);
     case FaultKind::join: return join(draws);
     case FaultKind::leave: return leave(draws);
@@ -396,6 +397,8 @@ void ClusterFaults::heal() {
     for (const auto kind : {io::SimDisks::Kind::write, io::SimDisks::Kind::flush})
       cluster_.world.disks().fail_next(log, kind, 0);
   }
+  for (const std::string& path : std::exchange(dead_journals_, {}))
+    cluster_.world.disks().set_dead(path, false);
   cluster_.world.net().heal();
   cluster_.world.net().set_options(cluster_.setup.world.net);
   // All of them: a medium takes its options along when it is swapped.

@@ -50,6 +50,7 @@ class ClusterFaults {
   std::string check() {
     if (cluster_.newest_index() > atlas_.observed_index()) observe();
     if (auto wrong = copies_.check(); !wrong.empty()) return wrong;
+    if (auto wrong = check_journals(); !wrong.empty()) return wrong;
     return membership_.check();
   }
 
@@ -140,6 +141,14 @@ class ClusterFaults {
   void make_disk_lie(const Draws& draws);
   void damage_superblock(const Draws& draws);
   void rot_disk(const Draws& draws);
+  // In cluster_faults_journals.cc.
+  void trouble_journal(const Draws& draws);
+  void lose_journals(const Draws& draws, Cluster::Node& node);
+  void bring_old_journal_back(const Draws& draws, const Slot& slot, const std::string& path);
+  // Cuts the power of its server. `harm` then makes the journal useless, or says that it cannot.
+  using Harm = std::function<bool(const disk::JournalBinding& journal, const std::string& drive)>;
+  void harm_journal(const Draws& draws, const Slot& slot, const Harm& harm);
+  std::string check_journals();
   void damage_beacon(const Draws& draws);
   std::optional<Slot> slot_of(DiskId disk);
   bool is_untouched(const Slot& slot) const;
@@ -195,7 +204,9 @@ class ClusterFaults {
   // Of the doubted, those that are not replaced when they forget, and how often one could not
   // start.
   std::map<DiskId, uint32_t> kept_;
-  std::set<DiskId> rotten_logs_;  // of the doubted: they may have forgotten
+  std::set<DiskId> rotten_logs_;         // of the doubted: they may have forgotten
+  std::set<DiskId> without_journal_;     // lost with it: they must not open
+  std::set<std::string> dead_journals_;  // for a while
   DiskId liar_ = 0;
   std::map<DiskId, uint32_t> missed_;  // looks at which a lost disk was not opened by its server
   uint32_t shelves_ = 0;

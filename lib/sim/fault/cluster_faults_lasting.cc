@@ -106,6 +106,8 @@ bool ClusterFaults::spoil(const Slot& slot, Atlas::Mark mark, uint64_t sector, b
   // Not in the blink before the block's round is proven: damage there, then a crash, cannot be told
   // from a torn write that was never acknowledged (sp-disk-format(5)).
   if (!location || !location->proven) return false;
+  // The journal would write over the damage.
+  if (process.server->journal(slot.disk())->holds(location->device_offset)) return false;
   if (map::is_column(mark.set) ? !atlas_.may_spoil_column(slot.disk(), mark)
                                : !atlas_.may_spoil(slot.disk(), mark.set, object, within))
     return false;

@@ -27,6 +27,7 @@ void ClusterFaults::put_empty_disk(const Slot& slot, DiskId id) {
   kept_.erase(slot.disk());
   rotten_logs_.erase(slot.disk());
   missed_.erase(slot.disk());
+  without_journal_.erase(slot.disk());
   if (dead_.erase(slot.disk()) > 0) {
     disks.remove(path);
     const Status added = disks.add(path, cluster_.setup.disk_bytes);

@@ -17,7 +17,8 @@ constexpr size_t numbers_max = 1'000'000;
 // Of the kinds from `first` to before `end`.
 void add_faults(std::vector<Fault>& faults, const Knobs& knobs, FaultKind first, FaultKind end,
                 Knob interval, io::SeededRandom random, io::Duration time) {
-  const auto weight = [&knobs](size_t kind) {
+  const auto weight = [&knobs](size_t kind) -> uint32_t {
+    if (static_cast<FaultKind>(kind) == FaultKind::journal && !has_journals(knobs)) return 0;
     return knobs.number(static_cast<Knob>(first_weight + kind));
   };
   uint64_t total = 0;
@@ -36,6 +37,11 @@ void add_faults(std::vector<Fault>& faults, const Knobs& knobs, FaultKind first,
 }
 
 }  // namespace
+
+bool has_journals(const Knobs& knobs) {
+  return knobs[Knob::journals] != 0 && knobs[Knob::direct] == 0 && knobs[Knob::drill] <= 0 &&
+         knobs[Knob::beyond] == 0;
+}
 
 std::string_view fault_name(FaultKind kind) {
   return knob_rows()[first_weight + static_cast<size_t>(kind)].name.substr(2);

@@ -42,6 +42,7 @@ enum class FaultKind : uint8_t {
   super,
   rot,
   forget,
+  journal,
   mgmt,
   join,
   leave,
@@ -66,6 +67,7 @@ struct Fault {
   uint64_t seed = 0;
 };
 
+bool has_journals(const Knobs& knobs);
 std::string_view fault_name(FaultKind kind);
 std::vector<Fault> plan_faults(uint64_t seed, const Knobs& knobs, io::Duration time);
 

@@ -5,6 +5,7 @@
 
 #include "platform/base/buffer.h"
 #include "platform/base/checksum.h"
+#include "storage/disk/journal_disk.h"
 
 namespace sp::disk {
 
@@ -100,6 +101,8 @@ bool CipherDisk::peek(uint64_t offset, MutableBytes into) const {
   if (cipher_) decrypt(offset, into);
   return true;
 }
+
+JournalDisk* CipherDisk::journal() const { return dynamic_cast<JournalDisk*>(device_.get()); }
 
 void CipherDisk::use_key(const crypto::Key& key, uint64_t boundary) {
   SP_ASSERT(!cipher_);

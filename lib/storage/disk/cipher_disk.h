@@ -19,6 +19,8 @@
 
 namespace sp::disk {
 
+class JournalDisk;
+
 class CipherDisk final : public io::Disk {
  public:
   static constexpr size_t page_bytes = crypto::PageCipher::page_bytes;
@@ -43,6 +45,7 @@ class CipherDisk final : public io::Disk {
   bool has_key() const { return cipher_.has_value(); }
   const crypto::Key& key() const { return key_; }
   uint64_t boundary() const { return boundary_; }
+  JournalDisk* journal() const;  // the device under it, if that is one
   uint64_t operation_count() const { return operation_count_; }  // since it has a key
 
   // The rest is for conversion.h. The *zone* is the range that begins at the boundary.

@@ -7,6 +7,7 @@
 #include "platform/base/buffer.h"
 #include "platform/base/checksum.h"
 #include "platform/base/planted.h"
+#include "storage/disk/lenient_read.h"
 #include "storage/disk/rewrite_superblocks.h"
 
 namespace sp::disk {
@@ -20,9 +21,6 @@ constexpr uint64_t sums_home = conversion_records_begin + CipherDisk::page_bytes
 constexpr uint64_t sums_home_bytes = boundary_homes[1] - sums_home;
 constexpr uint32_t zone_sectors_max = zone_bytes_max / CipherDisk::sector_bytes;
 static_assert(zone_sectors_max * sizeof(uint64_t) + CipherDisk::page_bytes <= sums_home_bytes);
-
-// More unreadable pages than this are no trace of a power failure, but a device in trouble.
-constexpr size_t unreadable_pages_max = 16;
 
 struct ConversionRecord {
   uint64_t boundary = 0;
@@ -76,39 +74,6 @@ std::vector<uint64_t> sector_sums(Bytes zone) {
     sums.push_back(crc64(zone.subspan(at, CipherDisk::sector_bytes)));
   return sums;
 }
-
-// Reads a range. After an error it reads page by page, and gives zeros for those that fail.
-class LenientRead : public std::enable_shared_from_this<LenientRead> {
- public:
-  using Done = std::function<void(const std::vector<uint64_t>& unreadable_offsets)>;
-  LenientRead(io::Disk& device, uint64_t offset, Buffer into, Done done)
-      : device_(device), offset_(offset), into_(std::move(into)), done_(std::move(done)) {}
-
-  void start() {
-    device_.read(offset_, into_.mutable_bytes(), [self = shared_from_this()](const Status& status) {
-      self->read_from(status.ok() ? self->into_.size() : 0);
-    });
-  }
-
- private:
-  void read_from(size_t at) {
-    if (at == into_.size() || unreadable_.size() > unreadable_pages_max) return done_(unreadable_);
-    const MutableBytes page = into_.mutable_bytes().subspan(at, CipherDisk::page_bytes);
-    device_.read(offset_ + at, page, [self = shared_from_this(), at, page](const Status& status) {
-      if (!status.ok()) {
-        std::ranges::fill(page, std::byte{0});
-        self->unreadable_.push_back(self->offset_ + at);
-      }
-      self->read_from(at + page.size());
-    });
-  }
-
-  io::Disk& device_;
-  uint64_t offset_;
-  Buffer into_;
-  Done done_;
-  std::vector<uint64_t> unreadable_;
-};
 
 class Resumption : public std::enable_shared_from_this<Resumption> {
  public:

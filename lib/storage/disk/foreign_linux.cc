@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstring>
 #include <memory>
+#include "platform/io/drive_name.h"
 
 namespace sp::disk {
 
@@ -112,12 +113,6 @@ Error unreadable(const std::string& path) {
   return {Code::io, path + ": looking what it holds: " + std::strerror(errno == 0 ? EIO : errno)};
 }
 
-// What lies below a disk of io::MemoryDisk is a file as well.
-std::string file_of(const std::string& path) {
-  constexpr std::string_view prefix = "memory:";
-  return path.starts_with(prefix) ? path.substr(prefix.size()) : path;
-}
-
 }  // namespace
 
 void merge_holdings(std::vector<Holding>& holds, std::vector<Holding> more) {
@@ -131,7 +126,7 @@ Result<std::vector<Holding>> foreign_holdings(const std::string& path, uint64_t 
                                               uint64_t size_bytes) {
   std::vector<Holding> found;
   errno = 0;
-  Prober prober(file_of(path), O_RDONLY, offset, size_bytes);
+  Prober prober(io::file_below(path), O_RDONLY, offset, size_bytes);
   if (!prober.ready()) return unreadable(path);
   int more = 0;
   for (int i = 0; i < signatures_max && (more = prober.next()) == 0; i++)
@@ -143,7 +138,7 @@ Result<std::vector<Holding>> foreign_holdings(const std::string& path, uint64_t 
 
 Status wipe_foreign(const std::string& path) {
   errno = 0;
-  Prober prober(file_of(path), O_RDWR);
+  Prober prober(io::file_below(path), O_RDWR);
   if (!prober.ready()) return unreadable(path);
   int more = 0;
   for (int i = 0; i < signatures_max && (more = prober.next()) == 0; i++)

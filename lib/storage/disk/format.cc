@@ -110,6 +110,7 @@ Result<Superblock> plan_superblock(io::Host& host, const io::Disk& disk,
   superblock.cluster = options.cluster;
   superblock.disk = options.disk;
   superblock.minor = options.minor;
+  superblock.journal = options.journal;
   superblock.uuid = host.random.number() | 1;  // never 0
   superblock.created_ms = host.clock.wall_ms();
   if (options.layout)

@@ -9,6 +9,7 @@
 #include "platform/base/units.h"
 #include "storage/disk/discover.h"
 #include "storage/disk/foreign.h"
+#include "storage/disk/journal_init.h"
 #include "storage/disk/large_drives.h"
 
 namespace sp::disk {
@@ -24,6 +25,11 @@ bool is_named(const Holding& holding, const std::string& name) {
   const std::string which = name.substr(holding.name.size() + 1);
   return there.disk == 0 || which == std::to_string(there.disk) ||
          which == fmt::format("{:016x}", there.uuid);
+}
+
+Status check_disk_size(uint64_t device_bytes) {
+  SP_CHECK(plan_layout_with_rest(device_bytes));
+  return {};
 }
 
 class Initialiser : public std::enable_shared_from_this<Initialiser> {
@@ -60,7 +66,8 @@ class Initialiser : public std::enable_shared_from_this<Initialiser> {
             Code::exists,
             request_.path + " exists: remove it, or leave out --size to format it as it is");
       if (disk.error().code() != Code::not_found) return std::move(disk).error();
-      SP_CHECK(plan_layout_with_rest(*request_.create_bytes));
+      SP_CHECK(request_.as_journal ? journal::check_size(*request_.create_bytes)
+                                   : check_disk_size(*request_.create_bytes));
       if (request_.dry_run)
         return Error(Code::not_found, request_.path + " would be made with " +
                                           std::to_string(*request_.create_bytes) + " bytes");
@@ -73,6 +80,7 @@ class Initialiser : public std::enable_shared_from_this<Initialiser> {
     if (!disk.ok()) return std::move(disk).error();
     disk_ = std::move(disk).value();
     if (request_.clear_only) return {};
+    if (request_.as_journal) return journal::check_size(disk_->size_bytes());
     SP_TRY(layout_, plan_layout_with_rest(disk_->size_bytes()));
     return {};
   }
@@ -106,12 +114,29 @@ class Initialiser : public std::enable_shared_from_this<Initialiser> {
     return used_by_others && !request_.dry_run ? wipe_foreign(request_.path) : Status();
   }
 
+  void write_journal() {
+    const journal::Anchor anchor{.cluster = request_.cluster,
+                                 .uuid = host_.random.number() | 1,
+                                 .ring_pages = journal::ring_pages_for(disk_->size_bytes()),
+                                 .disk = request_.disk};
+    const Superblock made{.cluster = request_.cluster,
+                          .disk = request_.disk,
+                          .layout = {.device_bytes = disk_->size_bytes()},
+                          .journal = {.uuid = anchor.uuid}};
+    if (request_.dry_run) return finish(made);
+    journal::format(*disk_, anchor, [self = shared_from_this(), made](const Status& status) {
+      status.ok() ? self->finish(made) : self->finish(Error(status.error()).with("formatting"));
+    });
+  }
+
   void write() {
+    if (request_.as_journal && !request_.clear_only) return write_journal();
     warn_if_large();
     FormatOptions options;
     options.cluster = request_.cluster;
     options.disk = request_.disk;
     options.write_in_full = request_.write_in_full;
+    options.journal = request_.journal;
     options.progress = request_.progress;
     options.layout = layout_;
     options.encrypt_for = request_.encrypt_for;

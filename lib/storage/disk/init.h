@@ -21,6 +21,10 @@ struct InitRequest {
   std::vector<std::string> overwrite;  // names of Holdings that may be lost
   std::function<void(uint64_t done, uint64_t total)> progress;
   std::optional<KeyHolders> encrypt_for{};
+  JournalBinding journal{};  // of the new disk
+  // Make a journal instead: for `disk`, or a spare one if that is 0. Of the superblock that is
+  // yielded, only the cluster, the disk, the size and the uuid of the journal are set.
+  bool as_journal = false;
 };
 
 // Code::refused names what the device holds and the words that allow losing it; Code::exists,

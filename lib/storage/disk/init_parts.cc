@@ -20,7 +20,7 @@ Result<std::vector<MadeDisk>> plan_disks(const InitRequest& request, const Whole
   }
   std::vector<MadeDisk> disks;
   for (size_t index = 0; index < parts.size(); ++index) {
-    const auto id = static_cast<DiskId>(request.disk + index);
+    const auto id = static_cast<DiskId>(request.as_journal ? 0 : request.disk + index);
     disks.push_back(
         {drive.part_path(index), {.cluster = request.cluster, .disk = id, .layout = *layout}});
   }

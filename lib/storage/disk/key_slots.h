@@ -30,10 +30,18 @@ struct KeySlots {
 };
 
 // What a process has to open disks with.
+// A disk that needs its journal does not open without it, as an encrypted one does not without a
+// key.
+struct JournalSearch {
+  std::vector<std::string> paths{};  // where to look if it is not where the superblock says
+  bool does_without = false;         // for reading: take the hard disk as it is
+};
+
 struct Keyring {
   std::vector<crypto::KeyPair> secrets;  // of its node, the newest first
   std::vector<crypto::KeyPair> recovery_keys;
   std::string problem;  // why the node's secrets cannot be read now
+  JournalSearch journals{};
 };
 
 // Who is to be able to open a disk.

@@ -1,11 +1,14 @@
 #include "storage/disk/probe.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <cstring>
 #include <memory>
 
 #include "platform/base/buffer.h"
+#include "storage/disk/journal_format.h"
 
 namespace sp::disk {
 
@@ -101,6 +104,18 @@ bool is_md_at_end(const View& view, uint64_t device_bytes) {
          view.holds(static_cast<int64_t>(place), magic);
 }
 
+void recognise_journal(const View& view, std::vector<Holding>& found) {
+  for (const uint64_t offset : journal::anchor_offsets) {
+    const Bytes bytes = view.find(offset, journal::page_bytes);
+    const auto anchor = bytes.empty() ? std::nullopt : journal::decode_anchor(bytes);
+    if (!anchor) continue;
+    const std::string which =
+        anchor->disk == 0 ? "a spare journal" : fmt::format("the journal of disk {}", anchor->disk);
+    return found.push_back({anchor->disk == 0 ? spare_journal_holding : "journal",
+                            fmt::format("{} of cluster {:016x}", which, anchor->cluster)});
+  }
+}
+
 void recognise_ours(const View& view, uint64_t device_bytes, std::vector<Holding>& found) {
   const uint64_t last = device_bytes / 4096 * 4096 - 4096;
   for (const uint64_t offset : {uint64_t{0}, last}) {
@@ -148,6 +163,7 @@ std::vector<Holding> recognise(std::span<const ProbeWindow> windows, uint64_t de
   if (device_bytes < superblock_bytes) return found;
   const View view(windows, device_bytes);
   recognise_ours(view, device_bytes, found);
+  recognise_journal(view, found);
   const auto add = [&found](const char* name, const char* description) {
     const auto same = [name](const Holding& holding) { return holding.name == name; };
     if (std::none_of(found.begin(), found.end(), same))

@@ -8,12 +8,14 @@
 
 namespace sp::disk {
 
+constexpr const char* spare_journal_holding = "spare-journal";
+
 struct Holding {
   std::string name;  // "ext", "xfs", "btrfs", "lvm", "gpt", "mbr", "swap", "md", "luks", "zfs",
-                     // "cluster-disk"; what --force-overwrite repeats
+                     // "cluster-disk", "journal"; what --force-overwrite repeats
   std::string description;  // for people: "disk 7 of cluster 1a2b..., formatted 2026-11-23"
   bool ours = false;
-  Superblock superblock;  // when ours
+  Superblock superblock{};  // when ours
 };
 
 // One device as a set of windows; absent ranges read as zeros. Pure, for tests.

@@ -26,11 +26,13 @@ struct Raw {
   int64_t created_ms;
   Layout layout;
   KeySlots keys;
-  std::byte zeros[superblock_bytes - 128 - sizeof(KeySlots)];
+  JournalBinding journal;
+  std::byte zeros[superblock_bytes - 128 - sizeof(KeySlots) - sizeof(JournalBinding)];
   uint64_t crc;  // of all bytes before it
 };
 static_assert(sizeof(Layout) == 72);
 static_assert(sizeof(KeySlots) == 248 && offsetof(Raw, keys) == 120);
+static_assert(sizeof(JournalBinding) == 280 && offsetof(Raw, journal) == 368);
 static_assert(sizeof(Raw) == superblock_bytes);
 static_assert(offsetof(Raw, layout) == 48 && offsetof(Raw, crc) == 4088);
 
@@ -42,13 +44,29 @@ struct Reading {
   Callback<void(Result<SuperblockCopies>)> done;
 };
 
+uint32_t version_of(const KeySlots& keys, const JournalBinding& journal) {
+  if (journal.uuid == 0) return keys.in_use() ? encrypted_format_version : format_version;
+  return keys.in_use() ? encrypted_journaled_format_version : journaled_format_version;
+}
+
 }  // namespace
+
+std::string JournalBinding::path() const {
+  return {path_bytes.begin(), std::ranges::find(path_bytes, '\0')};
+}
+
+void JournalBinding::set_path(const std::string& path) {
+  SP_ASSERT_OP(path.size(), <=, path_bytes_max);
+  path_bytes = {};
+  std::ranges::copy(path, path_bytes.begin());
+}
 
 std::array<std::byte, superblock_bytes> encode_superblock(const Superblock& superblock) {
   Raw raw{};
   raw.magic = magic;
-  raw.version = superblock.keys.in_use() ? encrypted_format_version : format_version;
+  raw.version = version_of(superblock.keys, superblock.journal);
   raw.keys = superblock.keys;
+  raw.journal = superblock.journal;
   raw.block_bytes = 4096;
   raw.cluster = superblock.cluster;
   raw.uuid = superblock.uuid;
@@ -68,8 +86,8 @@ Result<Superblock> decode_superblock(Bytes page) {
   if (raw.magic != magic) return Error(Code::not_found, "no superblock");
   if (raw.crc != crc64(page.first(offsetof(Raw, crc))))
     return Error(Code::damaged, "a superblock whose checksum does not match");
-  const bool is_encrypted = raw.version == encrypted_format_version && raw.keys.in_use();
-  if ((raw.version != format_version && !is_encrypted) || raw.block_bytes != 4096)
+  const KeySlots keys = raw.version == format_version ? KeySlots() : raw.keys;
+  if (raw.version != version_of(keys, raw.journal) || raw.block_bytes != 4096)
     return Error(Code::invalid, "disk format version " + std::to_string(raw.version) +
                                     "; this program knows version " +
                                     std::to_string(format_version));
@@ -79,7 +97,8 @@ Result<Superblock> decode_superblock(Bytes page) {
   superblock.disk = static_cast<DiskId>(raw.disk);
   superblock.created_ms = raw.created_ms;
   superblock.layout = raw.layout;
-  if (is_encrypted) superblock.keys = raw.keys;
+  superblock.keys = keys;
+  superblock.journal = raw.journal;
   superblock.minor = static_cast<uint16_t>(raw.minor);
   if (raw.minor > UINT16_MAX)
     return Error(Code::damaged, "a superblock with an impossible minor version");
@@ -145,7 +164,11 @@ Result<Superblock> choose_superblock(const SuperblockCopies& copies, uint64_t de
   // Likewise in their keys, while those are being changed.
   KeySlots keys = first.ok() ? first->keys : KeySlots();
   if (last.ok() && last->keys.generation > keys.generation) keys = last->keys;
-  const auto raised = [minor, &keys](Superblock copy) {
+  // And in what they say of the journal.
+  JournalBinding journal = first.ok() ? first->journal : JournalBinding();
+  if (last.ok() && last->journal.generation > journal.generation) journal = last->journal;
+  const auto raised = [minor, &keys, &journal](Superblock copy) {
+    copy.journal = journal;
     copy.keys = keys;
     copy.minor = minor;
     return copy;

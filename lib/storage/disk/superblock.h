@@ -21,6 +21,8 @@ namespace sp::disk {
 constexpr uint32_t format_version = 1;
 // That of an encrypted disk, so that every program that cannot decrypt refuses it.
 constexpr uint32_t encrypted_format_version = 2;
+// Those of a disk that has a journal, so that every program that would miss the journal refuses it.
+constexpr uint32_t journaled_format_version = 3, encrypted_journaled_format_version = 4;
 
 // The regions of a disk in bytes, computed once by format and stored, so that later versions may
 // compute otherwise.
@@ -36,6 +38,20 @@ struct Layout {
   uint64_t index_bytes = 0;   // 0: a disk of minor 1, which has none
 };
 
+// What a disk says of its journal (journal_disk.h).
+struct JournalBinding {
+  static constexpr size_t path_bytes_max = 255;
+
+  uint64_t uuid = 0;        // of the journal; 0: the disk has none
+  uint64_t generation = 0;  // rises with each change; of two superblocks the higher one counts
+  uint64_t nonce = 0;       // of the records that the disk needs; 0: it needs none
+  std::array<char, path_bytes_max + 1> path_bytes{};  // where the journal was last; ends with zeros
+
+  bool is_in_use() const { return nonce != 0; }
+  std::string path() const;
+  void set_path(const std::string& path);  // of at most path_bytes_max
+};
+
 struct Superblock {
   ClusterId cluster = 0;
   DiskId disk = 0;
@@ -44,6 +60,7 @@ struct Superblock {
   Layout layout;
   uint16_t minor = 0;  // of the format
   KeySlots keys{};
+  JournalBinding journal{};
 };
 
 constexpr uint32_t superblock_bytes = 4096;
@@ -85,6 +102,7 @@ struct FormatOptions {
   std::function<void(uint64_t done, uint64_t total)> progress;  // bytes written
   std::optional<KeyHolders> encrypt_for{};
   io::Random* key_random = nullptr;  // instead of the host's
+  JournalBinding journal{};
 };
 
 // Writes log, tables and superblocks; the last copy of the superblock is written last, after a

@@ -32,17 +32,27 @@ class Unlocking : public std::enable_shared_from_this<Unlocking> {
     auto chosen = choose_superblock(copies, disk_.size_bytes());
     if (!chosen.ok()) return end(std::move(chosen).error());
     superblock_ = *chosen;
-    if (!chosen->keys.in_use()) return succeed();
-    if (Status known = check_minor(*chosen, Versions().disk_minor_newest); !known.ok())
+    if (Status known = check_minor(*chosen, Versions().disk_minor_newest);
+        !known.ok() && (chosen->keys.in_use() || chosen->journal.uuid != 0))
       return end(std::move(known));
-    auto key = unseal_disk_key(*chosen, keys_);
-    if (!key.ok()) return end(std::move(key).error());
+    if (chosen->keys.in_use()) {
+      auto key = unseal_disk_key(*chosen, keys_);
+      if (!key.ok()) return end(std::move(key).error());
+      key_ = *key;
+    }
     copies_differ_ = copies.first.ok() && copies.last.ok() &&
                      copies.first->keys.generation != copies.last->keys.generation;
-    if (chosen->keys.converting != 0)
-      return resume_conversion(disk_, *chosen, *key, purpose_ == UnlockFor::writing,
+    if (disk_.journal() == nullptr) return use_key();
+    disk_.journal()->open(*chosen, keys_.journals, purpose_ == UnlockFor::writing,
+                          then(&Unlocking::use_key));
+  }
+
+  void use_key() {
+    if (!superblock_->keys.in_use()) return succeed();
+    if (superblock_->keys.converting != 0)
+      return resume_conversion(disk_, *superblock_, key_, purpose_ == UnlockFor::writing,
                                then(&Unlocking::repair_superblocks));
-    disk_.use_key(*key, last_boundary(chosen->layout));
+    disk_.use_key(key_, last_boundary(superblock_->layout));
     repair_superblocks();
   }
 
@@ -66,10 +76,22 @@ class Unlocking : public std::enable_shared_from_this<Unlocking> {
   UnlockFor purpose_;
   std::function<void(const Unlocked&)> done_;
   std::optional<Superblock> superblock_;
+  crypto::Key key_{};
   bool copies_differ_ = false;
 };
 
 }  // namespace
+
+std::unique_ptr<CipherDisk> stack_on(io::Host& host, std::unique_ptr<io::Disk> drive) {
+  return std::make_unique<CipherDisk>(host.reactor,
+                                      std::make_unique<JournalDisk>(host, std::move(drive)));
+}
+
+bool has_its_journal(const io::Disk& disk, const Superblock& superblock) {
+  if (!superblock.journal.is_in_use()) return true;
+  const auto* const top = dynamic_cast<const CipherDisk*>(&disk);
+  return top != nullptr && top->journal() != nullptr && top->journal()->is_open();
+}
 
 void unlock(CipherDisk& disk, const Keyring& keys, UnlockFor purpose,
             std::function<void(const Unlocked&)> done) {

@@ -51,6 +51,7 @@ void ServerDisks::prepare(const std::string& path, std::function<void(io::Host&)
 
 disk::Hardware ServerDisks::hardware_of(const std::string& path) const {
   if (path.starts_with(io::model_prefix)) return {};
+  if (path.starts_with(io::model_hard_disk_prefix)) return {.rotational = true};
   const Opener::Way* const way = parts_->direct.way_of(path);
   if (way == nullptr) return disk::hardware_of(path);
   if (!way->device.empty()) return disk::hardware_of(way->device);

@@ -27,6 +27,10 @@
 #include "storage/serve/upkeep.h"
 #include "storage/store/store.h"
 
+namespace sp::disk {
+class JournalDisk;
+}
+
 namespace sp::serve {
 
 class ColumnReader;
@@ -41,6 +45,7 @@ struct LocalDisk : std::enable_shared_from_this<LocalDisk> {
   std::unique_ptr<store::Store> store;
   std::unique_ptr<StateKeeper> keeper;           // null: of a store without a disk of ours under it
   std::shared_ptr<const io::DiskCounts> counts;  // null: not counted
+  disk::JournalDisk* journal = nullptr;          // the store owns it
   std::shared_ptr<Scrubbing> scrubber;           // null: without a keeper
   std::shared_ptr<Packing> packing;              // likewise
   decltype(io::DiskCounts::ended) ended_seen{};  // of counts: so much is in `latencies`
@@ -67,6 +72,7 @@ struct LocalDisk : std::enable_shared_from_this<LocalDisk> {
 struct Counters {
   uint64_t reads = 0, writes = 0, duplicates = 0;
   uint64_t copy_reads = 0, copy_reads_refused = 0;  // `reads` includes the former
+  uint64_t copy_writes = 0;  // messages that brought writes of clients from a primary
   uint64_t direct_writes = 0, direct_writes_forwarded = 0;
   uint64_t records_sent = 0;  // to copies, including repetitions
   uint64_t activations = 0, records_equalized = 0, evictions = 0;

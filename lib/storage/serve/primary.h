@@ -59,6 +59,8 @@ class Primary : public std::enable_shared_from_this<Primary> {
   // Whether a write that nobody waits for may still appear (serve/copy_reads.h). The reader waits
   // for its own writes from `first_operation` on.
   bool has_strays(const wire::AttachmentId& reader, uint64_t first_operation) const;
+  // Whether this discard needs no request of its own, because it would change nothing.
+  bool is_absent(const ClientRequest& discard);
   void link_closed(uint64_t link);
   void peer_ready(ServiceId server);
   void tick();

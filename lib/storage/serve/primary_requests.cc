@@ -29,6 +29,22 @@ void Primary::serve(ClientRequest&& request) {
   }
 }
 
+bool Primary::is_absent(const ClientRequest& discard) {
+  const VolumeFacts& volume = context_.volume(discard.volume());
+  if (phase_ != Phase::active || superseded_ || check_sender(context_, discard, volume) ||
+      check_range(discard, volume))
+    return false;
+  if (SP_PLANTED_BUG(absent_ignores_lower_layers) && !volume.stand.below.empty() &&
+      disk_.store->changed({volume.stand.layer, discard.write.object.index}).is_zero())
+    return true;
+  if (!grants_.empty()) end_grant_of_others(discard);
+  // A write that its client has given up must not come after this answer.
+  operations_.of(discard.write.attachment)
+      .heard(discard.client_start, discard.write.oldest_open_operation);
+  return discards_nothing(discard.write) &&
+         ((leads() && !holds_reads()) || SP_PLANTED_BUG(absent_without_lease));
+}
+
 // Answers what can never be served: true.
 bool Primary::refuse_bad(ClientRequest& request) {
   const VolumeFacts& volume = context_.volume(request.volume());

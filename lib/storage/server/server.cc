@@ -109,6 +109,7 @@ void ServerImpl::tick() {
     retry_paths();
   }
   if (ticks_ % sweep_ticks != 0) return;
+  if (ticks_ % mend_ticks == 0) care_for_journals();
   sweep();
   for (auto& [id, disk] : context_.disks) {
     if (disk->failed) continue;
@@ -261,9 +262,13 @@ void ServerImpl::save_indexes(Callback<void(Status)> done) {
   };
   auto work = std::make_shared<Work>();
   work->done = std::move(done);
-  const auto end = [work](Status status) {
+  is_stopping_ = true;
+  const auto end = [this, weak = std::weak_ptr<char>(alive_), work](Status status) {
     if (!status.ok()) work->status = std::move(status);
-    if (--work->open == 0) work->done.call_once(std::move(work->status));
+    if (--work->open > 0 || weak.expired()) return;
+    suspend_journals([work](Status suspended) {
+      work->done.call_once(std::move(work->status.ok() ? suspended : work->status));
+    });
   };
   for (auto& [id, disk] : context_.disks) {
     if (disk->failed) continue;

@@ -19,6 +19,7 @@
 #include "platform/io/counted_disk.h"
 #include "platform/io/host.h"
 #include "storage/disk/cipher_disk.h"
+#include "storage/disk/journal_disk.h"
 #include "storage/disk/state_copy.h"
 #include "storage/serve/tuning.h"
 #include "storage/store/store.h"
@@ -80,7 +81,8 @@ class Server {
   virtual bool all_opened() const = 0;            // every disk path was opened, or given up
   virtual std::vector<DiskId> disks() const = 0;  // that serve
   virtual const serve::Counters& counters() const = 0;
-  virtual store::Store* store(DiskId disk) = 0;  // for checks; nullptr when not held
+  virtual store::Store* store(DiskId disk) = 0;         // for checks; nullptr when not held
+  virtual disk::JournalDisk* journal(DiskId disk) = 0;  // likewise
   // The sets that this server would serve as their primary at this moment.
   virtual void each_served(const std::function<void(SetId)>& visit) const = 0;
   // What has not ended: requests, records, calls of stores; empty when nothing is open. For checks
@@ -88,7 +90,7 @@ class Server {
   virtual std::string open_work() const = 0;
   // The hash of all that one disk holds of one set, to compare copies at rest.
   virtual void digest(DiskId disk, SetId set, Callback<void(wire::DigestReply)> done) = 0;
-  // For an orderly end: the next opening of the disks is quick.
+  // For an orderly end: the next opening of the disks is quick, and needs no journal.
   virtual void save_indexes(Callback<void(Status)> done) = 0;
 };
 

@@ -99,6 +99,11 @@ void ServerImpl::report_care(member::Report& report) const {
     news.scrub_bytes_per_second = disk->scrubber->bytes_per_second();
     news.runs_per_mib = runs_per_mib(*disk->store);
     news.is_packing = disk->packing->is_forced();
+    if (disk->journal != nullptr) {
+      disk::JournalState state = disk->journal->state();
+      news.journal = {std::move(state.path), state.bytes, state.bytes_used,
+                      std::move(state.problem)};
+    }
     report.news.disks.push_back(news);
     for (const wire::LostRange& range : disk->scrubber->lost(wire::report_lost_max))
       report.news.lost.push_back(range);

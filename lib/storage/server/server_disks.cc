@@ -6,6 +6,7 @@
 #include "cluster/map/encryption_rules.h"
 #include "cluster/map/striping.h"
 #include "platform/base/probe.h"
+#include "platform/base/reason.h"
 #include "platform/io/counted_disk.h"
 #include "storage/disk/unlock.h"
 #include "storage/serve/columns.h"
@@ -28,7 +29,7 @@ struct Opening {
 };
 
 // From here on no program of this cluster is too old for such a disk.
-constexpr uint32_t level_of_disk_format_3 = 9;
+constexpr uint32_t level_of_disk_format_3 = 9, level_of_thin_objects = 11;
 constexpr auto pause_while_in_use = std::chrono::milliseconds(200);
 // After a power loss a drive may need minutes until the kernel shows it.
 constexpr io::Duration late_drive_patience = std::chrono::minutes(10);
@@ -63,8 +64,8 @@ void open_formatted_disk(io::Host& host, const std::string& path,
     return;
   }
   work->opened.counts = std::make_shared<io::DiskCounts>();
-  work->disk = std::make_unique<disk::CipherDisk>(
-      host.reactor, io::count(std::move(opened).value(), work->opened.counts, &host.clock));
+  work->disk =
+      disk::stack_on(host, io::count(std::move(opened).value(), work->opened.counts, &host.clock));
   disk::unlock(*work->disk, keys, disk::UnlockFor::writing, [&host, work](const auto& unlocked) {
     const auto& superblock = unlocked.superblock;
     if (!superblock) return work->done(unlocked.status.error());
@@ -136,6 +137,8 @@ void ServerImpl::opened(const std::string& path, Result<OpenedDisk> opened) {
     refuse_disk(of_other_cluster(identity_of(path, *opened), opened->cluster));
   } else if (opened->broken && opened->broken->code() == Code::not_authorised) {
     note_locked(path, *opened);
+  } else if (opened->broken && opened->broken->reason() == Reason::journal_missing) {
+    note_journal_missing(path, *opened);
   } else if (opened->store == nullptr) {
     strangers_.erase(path);  // it is not locked or missing any more
     std::string why = why_useless(*opened->broken, opened->id, path);
@@ -159,6 +162,9 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
   disk->id = opened.id;
   disk->uuid = opened.uuid;
   disk->store = std::move(opened.store);
+  if (opened.device != nullptr) disk->journal = opened.device->journal();
+  if (context_.map().cluster.feature_level >= level_of_thin_objects)
+    disk->store->allow_thin_objects();
   if (opened.superblock) {
     disk->keeper = std::make_unique<StateKeeper>(host_, context_.state_feed, *disk->store,
                                                  *opened.superblock, opened.copy);
@@ -247,6 +253,8 @@ void ServerImpl::check_disks() {
     }
     if (!disk->failed && context_.map().cluster.feature_level >= level_of_disk_format_3)
       disk->store->raise_format();
+    if (context_.map().cluster.feature_level >= level_of_thin_objects)
+      disk->store->allow_thin_objects();
     if (disk->failed && !failure_known(*disk) && !disk->failure_in_flight) tell_failure(*disk);
   }
   // Registered again as it was, after a connection was lost, it would be up again.

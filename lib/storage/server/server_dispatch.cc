@@ -1,6 +1,7 @@
 // Messages that come in: from clients to the primaries, from primaries to the replicas, and answers
 // of these.
 #include "cluster/map/node_roles.h"
+#include "cluster/wire/absent_messages.h"
 #include "cluster/wire/block_messages.h"
 #include "cluster/wire/copy_read_messages.h"
 #include "platform/base/client_id.h"
@@ -42,6 +43,8 @@ void ServerImpl::handle(const Links::Peer& from, wire::Message message) {
   if ((message.type == MessageType::retrim || message.type == MessageType::pack) &&
       kind == ServiceKind::mgmt)
     return start_disk_work(from, message);
+  if (message.type == MessageType::set_journal && kind == ServiceKind::mgmt)
+    return set_journal(from, message);
   host_.log.warning("a peer said what it may not say", {{"type", type}});
   context_.links.close(from.link);
 }
@@ -66,6 +69,32 @@ void ServerImpl::answer_digest(const Links::Peer& from, const wire::Message& mes
   wire::DigestPartReply refusal;
   refusal.part.text = "disk " + std::to_string(body->disk) + " is not held by this server";
   reply(refusal);
+}
+
+// Each object is judged as a discard of all of it would be.
+void ServerImpl::answer_absent(const Links::Peer& from, const wire::Message& message) {
+  const auto body = wire::decode<wire::AskAbsent>(message.body);
+  if (!body || context_.map().service_of(body->attachment.client) != from.identity.service)
+    return context_.links.close(from.link);
+  ClientRequest request;
+  request.link = from.link;
+  request.client_start = from.identity.start_id;
+  request.kind = ClientRequest::Kind::write;
+  wire::WriteRequest& discard = request.write;
+  discard.discard = true;
+  discard.block_count = limits::blocks_per_object;
+  discard.attachment = body->attachment;
+  discard.place = body->place;
+  discard.oldest_open_operation = body->oldest_open_operation;
+  wire::AbsentReply reply;
+  for (const uint32_t index : body->objects) {
+    discard.object = {body->volume, index};
+    discard.set = context_.volume(body->volume).striping.set_of(index);
+    const auto found = primaries_.find(discard.set);
+    if (found == primaries_.end() || !std::shared_ptr(found->second)->is_absent(request))
+      reply.others.push_back(index);
+  }
+  answer(from.link, message.request, MessageType::absent_reply, reply);
 }
 
 void ServerImpl::answer_check(const Links::Peer& from, const wire::Message& message) {
@@ -141,6 +170,7 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
   if (is_digest) return answer_digest(from, message);
   if (message.type == MessageType::check_column) return answer_check(from, message);
   if (message.type == MessageType::ask_statistics) return answer_statistics(from, message.request);
+  if (message.type == MessageType::ask_absent) return answer_absent(from, message);
   if (message.type == MessageType::open_grant) return open_grant(from, message);
   ClientRequest request;
   request.link = from.link;
@@ -217,7 +247,16 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
     return context_.links.close(from.link);
   }
   request.data = std::move(message.data);
+  note_size(request);
   admission_.arrive(std::move(request));
+}
+
+void ServerImpl::note_size(const ClientRequest& request) {
+  if (!request.is_write() && request.kind != ClientRequest::Kind::read) return;
+  const uint32_t blocks = request.is_write() ? request.write.block_count : request.read.block_count;
+  if (small_requests_.note(request.link, blocks, request.since) &&
+      context_.links.protocol(request.link) >= wire::protocol_of(MessageType::small_requests))
+    context_.links.send(request.link, {MessageType::small_requests, 0, {}, {}});
 }
 
 void ServerImpl::serve_client(ClientRequest&& request) {
@@ -258,6 +297,7 @@ void ServerImpl::refuse(const ClientRequest& request) {
 void ServerImpl::link_closed(uint64_t link, const Error& why) {
   context_.peers.link_closed(link, why);
   detours_.link_closed(link);
+  small_requests_.link_closed(link);
   admission_.link_closed(link);
   for (auto& [set, primary] : primaries_) primary->link_closed(link);
 }
@@ -273,6 +313,7 @@ void ServerImpl::prepare(uint64_t link, const wire::Message& message) {
     return answer(link, message.request, MessageType::prepare_reply, reply);
   }
   const wire::CopyRecord& r = body->record;
+  if (r.attachment.generation != 0) ++context_.counters.copy_writes;
   const bool verified =
       message.verified && !r.version.is_zero() &&
       check_shape(r.discard, r.first_block, r.block_count, body->crcs, message.data.bytes())
@@ -314,6 +355,7 @@ void ServerImpl::handle_copy(const Links::Peer& from, wire::Message message) {
     case MessageType::prepare: return prepare(link, message);
     case MessageType::map_index: return copy_reads_.note_map_of(from.identity, request);
     case MessageType::order_list:
+      ++context_.counters.copy_writes;
       return with.operator()<wire::OrderList, wire::PrepareReply>(
           MessageType::prepare_reply, [&](LocalDisk& disk, const wire::OrderList& body) {
             disk.replica(host_, body.set)

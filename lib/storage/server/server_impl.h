@@ -15,6 +15,7 @@
 #include "storage/serve/detours.h"
 #include "storage/serve/disk_guard.h"
 #include "storage/serve/primary.h"
+#include "storage/serve/small_requests.h"
 #include "storage/serve/strangers.h"
 #include "storage/server/server.h"
 #include "storage/upkeep/coder.h"
@@ -46,6 +47,7 @@ class ServerImpl final : public Server {
   std::vector<DiskId> disks() const override;
   const Counters& counters() const override { return context_.counters; }
   store::Store* store(DiskId disk) override;
+  disk::JournalDisk* journal(DiskId disk) override;
   void each_served(const std::function<void(SetId)>& visit) const override;
   std::string open_work() const override;
   void digest(DiskId disk, SetId set, Callback<void(wire::DigestReply)> done) override;
@@ -98,6 +100,11 @@ class ServerImpl final : public Server {
   // server_encryption.cc
   void note_locked(const std::string& path, const OpenedDisk& disk);
   void care_for_encryption();
+  // server_journals.cc
+  void note_journal_missing(const std::string& path, const OpenedDisk& disk);
+  void care_for_journals();
+  void set_journal(const Links::Peer& from, const wire::Message& message);
+  void suspend_journals(const std::function<void(Status)>& done);
   // server_sets.cc
   struct Concerns;
   void note_concern(const map::Change& change, Concerns& concerns);
@@ -125,8 +132,10 @@ class ServerImpl final : public Server {
   // server_dispatch.cc
   void handle(const Links::Peer& from, wire::Message message);
   void handle_client(const Links::Peer& from, wire::Message message);
+  void note_size(const ClientRequest& request);
   void serve_client(ClientRequest&& request);
   void answer_digest(const Links::Peer& from, const wire::Message& message);
+  void answer_absent(const Links::Peer& from, const wire::Message& message);
   void answer_check(const Links::Peer& from, const wire::Message& message);
   void answer_usage(const Links::Peer& from, const wire::Message& message);
   void start_disk_work(const Links::Peer& from, const wire::Message& message);
@@ -191,6 +200,9 @@ class ServerImpl final : public Server {
   std::map<std::string, io::Instant> retry_at_;  // by path, of locked and of missing disks
   std::set<std::string> encrypted_paths_;        // as they were opened
   std::map<DiskId, std::unique_ptr<upkeep::Encrypter>> encrypters_;
+  bool is_stopping_ = false;
+  uint32_t journals_suspending_ = 0;
+  SmallRequests small_requests_;
   uint64_t fenced_index_ = 0, settled_index_ = 0;
   std::map<std::pair<VolumeId, ClientId>, std::pair<uint32_t, bool>>
       attachments_;               // as last seen: generation, and whether losing it fences

@@ -35,7 +35,7 @@ class Walk {
       if (table.owned(slot)) out_.owned++;
     }
     for (const auto& [id, set] : state_.sets()) {
-      for (const auto& [object_id, object] : set.objects) blocks_of(*object);
+      for (const Object& object : set.objects) blocks_of(object);
       for (const auto* writes : {&set.undecided, &set.dropping})
         for (const Undecided& write : *writes) slots_of(write);
     }
@@ -50,15 +50,14 @@ class Walk {
  private:
   void blocks_of(const Object& object) {
     out_.objects++;
-    out_.tombstone_bytes += State::tombstone_bytes_of(object);
+    out_.tombstone_bytes += State::tombstone_bytes_of(object, object.tombstone_lsn());
     uint32_t blocks = 0;
     for (uint32_t block = object.next_used(0); block < limits::blocks_per_object;
          block = object.next_used(block + 1), blocks++)
       hold(object.slot(block), object.id, block);
     out_.decided += blocks;
     if (blocks > 0) out_.objects_filled++;
-    uint32_t breaks = 0;
-    for (uint32_t chunk = 0; chunk < Object::chunks_max; chunk++) breaks += object.breaks_of(chunk);
+    const uint32_t breaks = object.count_breaks();
     if ((blocks != object.blocks_used() || breaks != object.breaks()) && out_.misplaced.empty())
       out_.misplaced = "object " + std::to_string(object.id.index) + " of volume " +
                        std::to_string(object.id.volume) + " counts its blocks wrong";

@@ -45,16 +45,18 @@ constexpr uint32_t share_for_recovery_percent = 97;
 constexpr uint32_t operations_share_of_log = 32;  // client operations, remembered: a 32nd
 // A write of so many blocks looks for adjacent slots.
 constexpr uint32_t adjacent_blocks_min = 16;
-// A chunk with so many breaks (index.h) is worth packing, and with the second number even if it may
-// soon be written again.
+// A group with so many breaks (block_map.h) is worth packing, and with the second number even if it
+// may soon be written again.
 constexpr uint32_t scattered_breaks = 4, badly_scattered_breaks = 16;
 constexpr uint32_t free_cells_percent = 6;  // of the free space, which packing keeps in whole cells
 // One command reads across so many unwanted slots.
-constexpr uint32_t client_gap_slots = 2, background_gap_slots = 16;
+constexpr uint32_t client_gap_slots = 2, layered_gap_slots = 8, background_gap_slots = 16;
 // A write of so many blocks goes ahead of its round, if one of the last writes was smaller.
 constexpr uint32_t ahead_blocks_min = 32, writes_ahead_per_small_one = 256;
 constexpr size_t held_calls_max = 128;  // with more, no further write goes ahead
-constexpr uint64_t objects_min = 4096;
-constexpr uint64_t slots_per_object_least = 64;
+// The objects of a disk are limited, because each takes memory. The old limits hold while older
+// programs may open the disk, see Options::has_thin_objects.
+constexpr uint64_t objects_min = 16384, slots_per_object_least = 12;
+constexpr uint64_t old_objects_min = 4096, old_slots_per_object_least = 64;
 
 }  // namespace sp::store

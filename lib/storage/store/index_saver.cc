@@ -24,7 +24,7 @@ IndexSaver::IndexSaver(io::Host& host, const disk::Superblock& superblock, State
     : host_(host),
       superblock_(superblock),
       state_(state),
-      turn_objects_(options.index_turn_objects),
+      options_(options),
       chunks_max_(index_chunks_max(superblock.layout, false)) {}
 
 void IndexSaver::begin(io::Disk& disk, const IndexBody& index, Saved saved) {
@@ -187,19 +187,19 @@ void IndexSaver::save_object(const Object& object) {
   if (object.blocks_used() == 0 && !has_tombstone && object.changed.is_zero()) return;
   slots_.clear();
   ranges_.clear();
-  const Object::Chunks chunks = object.save_slots(slots_);
+  const SavedSlots saved = object.save_slots(options_.has_thin_objects, slots_);
   for (const DiscardRange& range : object.ranges())
     ranges_.push_back({range.version.packed(), range.first, range.count, 0});
   const SavedObject head{object.changed.packed(),
-                         object.floor.packed(),
-                         has_tombstone ? object.tombstone_lsn : 0,
+                         object.floor().packed(),
+                         has_tombstone ? object.tombstone_lsn() : 0,
                          object.id.volume,
                          object.id.index,
                          object.set.packed(),
-                         chunks.runs,
-                         chunks.filled,
+                         saved.runs,
+                         saved.filled,
                          static_cast<uint32_t>(ranges_.size()),
-                         0};
+                         saved.listed};
   append(SavedKind::object, {struct_bytes(head), bytes_of(ranges_), bytes_of(slots_)});
   objects_++;
 }
@@ -214,12 +214,12 @@ void IndexSaver::sweep() {
       sweep_object_ = {};
     }
     auto& objects = set->second.objects;
-    for (auto it = objects.lower_bound(sweep_object_); it != objects.end(); ++it) {
-      if (told++ == turn_objects_ || index_.chunks != chunks_before || full_) {
-        sweep_object_ = it->first;
+    for (auto it = objects.first_from(sweep_object_); it != objects.end(); ++it) {
+      if (told++ == options_.index_turn_objects || index_.chunks != chunks_before || full_) {
+        sweep_object_ = it->id;
         return;
       }
-      Object& object = *it->second;
+      Object& object = *it;
       if (object.saved_in == number_) continue;
       object.saved_in = number_;
       save_object(object);

@@ -69,7 +69,7 @@ class IndexSaver final : public ChangeWatch {
   io::Host& host_;
   disk::Superblock superblock_;
   State& state_;
-  uint32_t turn_objects_;
+  const Options& options_;
   uint32_t chunks_max_;
   io::Disk* disk_ = nullptr;
   Saved saved_;

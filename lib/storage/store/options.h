@@ -51,12 +51,12 @@ struct WriteCounts {
 struct PackRequest {
   uint32_t step_blocks = limits::io_blocks_max;  // about so many are read, or written
   uint32_t batch_blocks = 1024;                  // about so many are read before any is written
-  uint32_t breaks_min = scattered_breaks;        // of a chunk that is packed
+  uint32_t breaks_min = scattered_breaks;        // of a group that is packed
   bool begins_forced_pass = false;               // which also packs what was just written
 };
 
 struct PackCounts {
-  uint64_t breaks = 0;  // of all chunks now, see store/index.h
+  uint64_t breaks = 0;  // of all objects now, see store/block_map.h
   // Since the disk was opened.
   uint64_t blocks_moved = 0;
   uint64_t calls = 0;  // reads and changes
@@ -72,6 +72,7 @@ struct Options {
                              // (sp-disk-check); what is decided then is seen, and not remembered
   bool ignore_saved_index = false;  // open as if there were none: by the whole table and log
   Tolerance tolerates = Tolerance::none;
+  bool has_thin_objects = false;  // see Store::allow_thin_objects
   // As store/bounds.h and base/limits.h say, unless the simulator makes them small; never larger.
   uint32_t operations_kept_max = limits::set_undecided_max;  // of one set
   uint32_t round_pages_max = store::round_pages_max;         // at least 16, or what the log allows

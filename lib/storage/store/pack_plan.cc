@@ -84,11 +84,11 @@ void PackPlan::find_chunks(const PackRequest& request) {
   const auto [first_set, after] = *cursor_;
   for (auto set = state_.sets().lower_bound(first_set); set != state_.sets().end(); ++set) {
     const auto& objects = set->second.objects;
-    for (auto at = objects.upper_bound(set->first == first_set ? after : ObjectId());
+    for (auto at = objects.first_after(set->first == first_set ? after : ObjectId());
          at != objects.end(); ++at) {
-      const uint16_t written = std::exchange(at->second->chunks_written, 0);
-      add_chunks(*at->second, request.breaks_min, is_forced_ ? 0 : written);
-      cursor_.emplace(set->first, at->first);
+      const uint16_t written = at->take_written();
+      add_chunks(*at, request.breaks_min, is_forced_ ? 0 : written);
+      cursor_.emplace(set->first, at->id);
       if (++seen == objects_per_search || is_full()) return;
     }
   }
@@ -97,9 +97,9 @@ void PackPlan::find_chunks(const PackRequest& request) {
 
 void PackPlan::add_chunks(const Object& object, uint32_t breaks_min, uint32_t skipped_mask) {
   if (object.breaks() < scattered_breaks) return;
-  for (uint32_t index = 0; index < Object::chunks_max; index++) {
-    const uint32_t breaks = object.breaks_of(index);
-    if (breaks >= breaks_min && (skipped_mask >> index & 1) == 0)
+  for (uint32_t index = 0; index < object.group_count(); index++) {
+    const auto [first, end, breaks] = object.group(index);
+    if (breaks >= breaks_min && (skipped_mask & Object::chunks_of(first, end - first)) == 0)
       chunks_.insert({object.id, index});
     else if (breaks >= scattered_breaks)
       has_changed_ = true;
@@ -111,16 +111,16 @@ PackPlan::Batch PackPlan::pack_batch(uint32_t cells, uint32_t blocks_max) {
   for (size_t blocks = 0; !chunks_.empty() && batch.groups.size() < cells && blocks < blocks_max;) {
     const ChunkId chunk = chunks_.extract(chunks_.begin()).value();
     const Object* const object = state_.find(chunk.object);
-    if (object == nullptr || object->breaks_of(chunk.index) < scattered_breaks) continue;
+    if (object == nullptr) continue;
+    const auto [first, end, breaks] = object->group(chunk.index);
+    if (breaks < scattered_breaks) continue;
     std::vector<uint32_t> slots;
-    for (uint32_t i = 0; i < Object::chunk_blocks; i++)
-      slots.push_back(object->slot(chunk.index * Object::chunk_blocks + i));
-    std::erase(slots, no_slot);
+    for (uint32_t block = object->next_used(first); block < end;
+         block = object->next_used(block + 1))
+      slots.push_back(object->slot(block));
     has_changed_ = true;
     // A write can stay undecided for days, and each pass would move the other blocks in vain.
-    if (has_damage(slots) || state_.has_undecided(chunk.object, chunk.index * Object::chunk_blocks,
-                                                  Object::chunk_blocks))
-      continue;
+    if (has_damage(slots) || state_.has_undecided(chunk.object, first, end - first)) continue;
     blocks += slots.size();
     batch.groups.push_back(std::move(slots));
   }
@@ -164,11 +164,13 @@ PackPlan::Batch PackPlan::vacate_batch(uint32_t blocks_max) {
 
 bool PackPlan::may_vacate(std::span<const StoredBlock> blocks) const {
   for (size_t i = 1; i < blocks.size(); i++) {
-    const uint32_t chunk = blocks[i].block / Object::chunk_blocks;
-    if (blocks[i].slot != blocks[i - 1].slot + 1 || blocks[i].object != blocks[i - 1].object ||
-        chunk != blocks[i - 1].block / Object::chunk_blocks)
+    if (blocks[i].slot != blocks[i - 1].slot + 1 || blocks[i].object != blocks[i - 1].object)
       continue;
-    if (state_.find(blocks[i].object)->breaks_of(chunk) < scattered_breaks) return false;
+    const Object& object = *state_.find(blocks[i].object);
+    const uint32_t group = object.group_of(blocks[i].block);
+    if (group == object.group_of(blocks[i - 1].block) &&
+        object.group(group).breaks < scattered_breaks)
+      return false;
   }
   return true;
 }

@@ -1,8 +1,9 @@
 // PackPlan: which blocks the Packer moves next, and where they go.
 //
-// A *chunk* is 64 blocks of an object (index.h), and a *cell* is 64 aligned slots (slot_table.h). A
-// *pass* goes over all objects, and packs each scattered chunk into a free cell. It skips a chunk
-// that was written since the pass before, unless a large read has asked for it.
+// A *chunk* is here a group of up to 64 blocks of an object (block_map.h), and a *cell* is 64
+// aligned slots (slot_table.h). A *pass* goes over all objects, and packs each scattered chunk into
+// a row of a free cell. It skips a chunk that was written since the pass before, unless a large
+// read has asked for it.
 //
 // A full and aged disk has no free cell. The plan then *vacates* the emptiest cells: their blocks
 // go into the gaps of the fullest ones. At a fill of u, that costs at most u moves for each packed

@@ -179,26 +179,28 @@ void StoreImpl::read_content(ReadCall* call, std::byte* memory) {
     } else if (!is_scattered) {
       while (i + run < count && call->slots[i + run] == call->slots[i] + run) run++;
       call->outstanding++;
-      disk_->read(state_.table().slot_offset(call->slots[i]),
-                  {memory + size_t{i} * page_bytes, size_t{run} * page_bytes}, step);
+      joiner_.read(state_.table().slot_offset(call->slots[i]),
+                   {memory + size_t{i} * page_bytes, size_t{run} * page_bytes}, reads_.open() > 1,
+                   step);
     }
     i += run;
   }
   if (!is_scattered) return;
   if (call->by_sums) note_scattered(*call);
   call->outstanding++;
-  slot_io_.read(call->slots, memory, call->by_sums ? client_gap_slots : background_gap_slots, step);
+  // The lowest layer has gaps where blocks of the higher ones hide its own.
+  const uint32_t gap = call->layers.empty() ? client_gap_slots : layered_gap_slots;
+  slot_io_.read(call->slots, memory, call->by_sums ? gap : background_gap_slots, step);
 }
 
-// Packing cannot join the blocks of different layers, so only long runs of one layer count.
+// Packing cannot join the blocks of different layers, so each layer counts alone.
 void StoreImpl::note_scattered(const ReadCall& call) {
-  const std::span slots = call.slots;
-  for (size_t at = 0, end = 0; at < slots.size(); at = end) {
-    for (end = at + 1; end < slots.size() && !call.begins_object(end);) end++;
-    if (end - at >= adjacent_blocks_min &&
-        count_runs(slots.subspan(at, end - at)) > scattered_breaks)
-      packer_.plan().note_scattered_read(call.object_of(at));
-  }
+  std::map<ObjectId, std::vector<uint32_t>> slots_by_object;
+  for (size_t i = 0; i < call.slots.size(); i++)
+    if (call.slots[i] != no_slot) slots_by_object[call.object_of(i)].push_back(call.slots[i]);
+  for (const auto& [object, slots] : slots_by_object)
+    if (call.slots.size() >= adjacent_blocks_min && count_runs(slots) > scattered_breaks)
+      packer_.plan().note_scattered_read(object);
 }
 
 void StoreImpl::verify_slots(uint32_t from_slot, uint32_t count,

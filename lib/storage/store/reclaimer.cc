@@ -122,7 +122,7 @@ bool Reclaimer::collect_tombstones(uint32_t pages_limit) {
     std::vector<RangeEntry> entries;
     for (const DiscardRange& range : object.ranges())
       entries.push_back({range.version.packed(), range.first, range.count, 0});
-    ObjectBody head{object.floor.packed(), object.set.packed(), object.id.volume, object.id.index,
+    ObjectBody head{object.floor().packed(), object.set.packed(), object.id.volume, object.id.index,
                     0};
     const size_t records = entries.size() / ranges_per_record + 1;
     const size_t bytes = sizeof(RecordHeader) + sizeof head +

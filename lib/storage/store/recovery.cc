@@ -6,6 +6,7 @@
 #include "platform/base/probe.h"
 #include "storage/disk/cipher_disk.h"
 #include "storage/disk/rewrite_superblocks.h"
+#include "storage/disk/unlock.h"
 #include "storage/store/needs.h"
 #include "storage/store/record_views.h"
 #include "storage/store/salvage.h"
@@ -65,6 +66,8 @@ void Recovery::take_superblock(const disk::SuperblockCopies& copies) {
     return fail(std::move(known).error());
   if (superblock->keys.in_use() && !disk::is_unlocked(*disk_))
     return fail(Error(Code::not_authorised, "the disk is encrypted, and was not unlocked"));
+  if (!disk::has_its_journal(*disk_, *superblock))
+    return fail(Error(Code::refused, "the disk has a journal, which was not opened"));
   superblock_ = *superblock;
   if (!copies.first.ok() || !copies.last.ok())
     superblocks_ = Superblocks::one_broken;

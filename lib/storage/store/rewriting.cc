@@ -24,7 +24,7 @@ namespace {
 
 Version newest_ordered(const SetState& set) {
   Version newest;
-  for (const auto& [id, object] : set.objects) newest = std::max(newest, object->changed);
+  for (const Object& object : set.objects) newest = std::max(newest, object.changed);
   for (const Undecided& write : set.undecided)
     if (!is_early(write.record.version)) newest = std::max(newest, write.record.version);
   return newest;

@@ -18,6 +18,16 @@ uint64_t chunk_crc(Bytes chunk, size_t records) {
   return crc64(chunk.subspan(at + sizeof zero, records), head);
 }
 
+bool list_valid(Bytes list, size_t count, const Bounds& bounds) {
+  uint32_t end = 0;
+  for (size_t i = 0; i < count; i++) {
+    const auto block = load<uint16_t>(list.subspan(count * 4 + i * 2));
+    if (block < end || load<uint32_t>(list.subspan(i * 4)) >= bounds.slots) return false;
+    end = block + 1U;
+  }
+  return end <= limits::blocks_per_object;
+}
+
 bool object_valid(Bytes body, const Bounds& bounds) {
   if (body.size() < sizeof(SavedObject)) return false;
   const auto head = load<SavedObject>(body);
@@ -27,7 +37,10 @@ bool object_valid(Bytes body, const Bounds& bounds) {
   const auto runs = static_cast<size_t>(std::popcount(head.runs));
   const auto filled = static_cast<size_t>(std::popcount(head.filled));
   constexpr uint32_t chunk_blocks = ChunkPool::chunk_blocks;
-  if (body.size() != slots + runs * 4 + filled * 4 * chunk_blocks) return false;
+  if (head.listed > (runs + filled == 0 ? BlockMap::listed_max : 0)) return false;
+  const size_t list_bytes = (size_t{head.listed} * 6 + 3) / 4 * 4;
+  if (body.size() != slots + runs * 4 + filled * 4 * chunk_blocks + list_bytes) return false;
+  if (!list_valid(body.subspan(slots), head.listed, bounds)) return false;
   uint32_t end = 0;  // of the ranges so far, which ascend
   for (size_t i = 0; i < head.ranges; i++) {
     const auto range = load<RangeEntry>(body.subspan(sizeof head + i * sizeof(RangeEntry)));

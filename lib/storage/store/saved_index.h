@@ -59,7 +59,8 @@ static_assert(sizeof(SavedDirty) == 16);
 
 // Then for each chunk of 64 blocks, ascending: the slot of its first block, 4 bytes, where its bit
 // is in `runs` (the others follow it); the slots of all, 256 bytes, where it is in `filled`
-// (no_slot: nothing).
+// (no_slot: nothing). Or, with neither, `listed` slots of 4 bytes and then their blocks, ascending,
+// of 2 bytes, padded with zeros to a multiple of 4.
 struct SavedObject {
   uint64_t changed;
   uint64_t floor;
@@ -70,7 +71,7 @@ struct SavedObject {
   uint16_t runs;
   uint16_t filled;
   uint32_t ranges;
-  uint32_t reserved;
+  uint32_t listed;
 };
 static_assert(sizeof(SavedObject) == 48);
 

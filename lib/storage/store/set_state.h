@@ -4,15 +4,14 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <span>
 #include <vector>
 
-#include "storage/store/index.h"
 #include "storage/store/known_operations.h"
+#include "storage/store/object_list.h"
 #include "storage/store/store.h"
 
 namespace sp::store {
@@ -65,7 +64,7 @@ struct SetState {
   std::deque<Undecided> undecided;  // ascending by version
   std::deque<Undecided> dropping;   // given to a drop that is not durable yet
   KnownOperations operations;
-  std::map<ObjectId, Object*> objects;
+  ObjectList objects;
   std::set<ObjectId> tombstones;  // its objects that have some
   uint64_t tombstone_bytes = 0;   // that they take in the log
 

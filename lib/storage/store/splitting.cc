@@ -46,20 +46,21 @@ void State::move_object(Object& object, SetId to) {
   touch(object);
   SetState& source = set(object.set);
   SetState& target = set(to);
-  target.objects.insert(source.objects.extract(object.id));
+  source.objects.erase(object.id);
+  target.objects.insert(object);
   if (source.tombstones.erase(object.id) != 0) target.tombstones.insert(object.id);
-  source.tombstone_bytes -= object.tombstone_bytes;
-  target.tombstone_bytes += object.tombstone_bytes;
+  source.tombstone_bytes -= object.tombstone_bytes();
+  target.tombstone_bytes += object.tombstone_bytes();
   object.set = to;
 }
 
 void State::move_objects(SetId from, const std::function<SetId(ObjectId)>& set_for) {
   const SetState* const state = find_set(from);
   if (state == nullptr) return;
-  for (auto at = state->objects.begin(); at != state->objects.end();) {
-    Object& object = *(at++)->second;
-    if (const SetId to = set_for(object.id); to != from) move_object(object, to);
-  }
+  std::vector<std::pair<Object*, SetId>> leaving;
+  for (Object& object : state->objects)
+    if (const SetId to = set_for(object.id); to != from) leaving.emplace_back(&object, to);
+  for (const auto& [object, to] : leaving) move_object(*object, to);
 }
 
 // A grant covers objects of both halves, and whoever has a later write must have its end

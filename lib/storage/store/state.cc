@@ -57,11 +57,6 @@ State::State(const disk::Superblock& superblock, const Options& options)
       table_(superblock, options.table_bytes_max),
       sums_(sums_bytes_of(superblock.layout, options)) {}
 
-Object* State::find(ObjectId id) {
-  const auto it = objects_.find(id);
-  return it == objects_.end() ? nullptr : it->second.get();
-}
-
 SetState& State::set(SetId id) {
   if (SetState* const known = sets_by_id_.find(id)) return *known;
   SetState& made = sets_[id];
@@ -70,15 +65,15 @@ SetState& State::set(SetId id) {
 }
 
 Object& State::object(ObjectId id, SetId set) {
-  auto& place = objects_[id];
-  if (!place) {
-    place = std::make_unique<Object>(id, set, chunks_);
-    this->set(set).objects.emplace(id, place.get());
-    volumes_[id.volume]++;
-    if (watch_ != nullptr) watch_->made(*place);
+  if (Object* const known = find(id)) {
+    SP_ASSERT(known->set == set);
+    return *known;
   }
-  SP_ASSERT(place->set == set);
-  return *place;
+  Object& made = objects_.add(std::make_unique<Object>(id, set, chunks_));
+  this->set(set).objects.insert(made);
+  volumes_[id.volume]++;
+  if (watch_ != nullptr) watch_->made(made);
+  return made;
 }
 
 void State::erase_if_empty(Object& object) {
@@ -92,26 +87,25 @@ void State::erase_if_empty(Object& object) {
   objects_.erase(id);
 }
 
-size_t State::tombstone_bytes_of(const Object& object) {
-  if (object.tombstone_lsn == 0) return 0;
+size_t State::tombstone_bytes_of(const Object& object, uint64_t lsn) {
+  if (lsn == 0) return 0;
   const size_t ranges = object.ranges().size(), records = ranges / ranges_per_record + 1;
   return records * (sizeof(RecordHeader) + sizeof(ObjectBody)) + ranges * sizeof(RangeEntry);
 }
 
 void State::set_tombstone_lsn(Object& object, uint64_t lsn) {
   touch(object);
-  if (object.tombstone_lsn != 0) tombstones_.erase({object.tombstone_lsn, object.id});
-  object.tombstone_lsn = lsn;
+  if (object.tombstone_lsn() != 0) tombstones_.erase({object.tombstone_lsn(), object.id});
   if (lsn != 0) tombstones_.insert({lsn, object.id});
   SetState& state = set(object.set);
   if (lsn != 0)
     state.tombstones.insert(object.id);
   else
     state.tombstones.erase(object.id);
-  const size_t bytes = tombstone_bytes_of(object);
-  state.tombstone_bytes += bytes - object.tombstone_bytes;
-  tombstone_bytes_ += bytes - object.tombstone_bytes;
-  object.tombstone_bytes = static_cast<uint32_t>(bytes);
+  const size_t bytes = tombstone_bytes_of(object, lsn);
+  state.tombstone_bytes += bytes - object.tombstone_bytes();
+  tombstone_bytes_ += bytes - object.tombstone_bytes();
+  object.set_tombstone_in_log(lsn, static_cast<uint32_t>(bytes));
 }
 
 Version State::stored_version(const State& state, const Object* object, uint32_t block) {
@@ -156,11 +150,11 @@ bool State::has_undecided(ObjectId id, uint32_t first, uint32_t count) const {
 
 uint64_t State::memory_bytes() const {
   uint64_t bytes = table_.memory_bytes() + chunks_.memory_bytes() + sums_.memory_bytes() +
+                   objects_.memory_bytes() + objects_.size() * ObjectList::bytes_per_object +
                    commits_.capacity() * sizeof(Commit) + tombstones_.size() * 128;
   for (const auto& [id, set] : sets_) {
     bytes += sizeof(SetState) + (set.undecided.size() + set.dropping.size()) * sizeof(Undecided) +
-             set.operations.memory_bytes() +
-             set.objects.size() * (sizeof(Object) + 48 + 72);  // and the entries of both maps
+             set.operations.memory_bytes();
   }
   return bytes;
 }
@@ -332,7 +326,7 @@ void State::make_visible(Undecided& write) {
     owner.add_range(record.first_block, record.block_count, record.version);
     owner.changed = std::max(owner.changed, record.version);
     set_tombstone_lsn(
-        owner, owner.tombstone_lsn == 0 ? write.lsn : std::min(owner.tombstone_lsn, write.lsn));
+        owner, owner.tombstone_lsn() == 0 ? write.lsn : std::min(owner.tombstone_lsn(), write.lsn));
   }
   forget_undecided(write);
 }
@@ -397,13 +391,13 @@ void State::erase_object(Object& owner, uint64_t lsn) {
 bool State::erase_objects(const SetState& set, VolumeId first, VolumeId last, uint64_t lsn,
                           uint64_t& blocks_left) {
   constexpr uint64_t cost = 64;  // of an object, in blocks
-  for (auto it = set.objects.lower_bound({first, 0});
-       it != set.objects.end() && it->first.volume <= last;) {
+  for (auto at = set.objects.first_from({first, 0});
+       at != set.objects.end() && at->id.volume <= last;) {
     if (blocks_left == 0) return false;
-    Object& owner = *it->second;
-    ++it;
-    blocks_left -= std::min(blocks_left, owner.blocks_used() + cost);
-    erase_object(owner, lsn);
+    const ObjectId id = at->id;
+    blocks_left -= std::min(blocks_left, at->blocks_used() + cost);
+    erase_object(*at, lsn);
+    at = set.objects.first_after(id);
   }
   return true;
 }
@@ -455,7 +449,7 @@ void State::forget(SetId id, Version passed) {
     ++it;
     touch(owner);
     owner.forget_ranges(passed);
-    set_tombstone_lsn(owner, owner.has_tombstone() ? owner.tombstone_lsn : 0);
+    set_tombstone_lsn(owner, owner.has_tombstone() ? owner.tombstone_lsn() : 0);
     erase_if_empty(owner);
   }
 }
@@ -464,8 +458,8 @@ void State::add_tombstone(const ObjectBody& head, std::span<const RangeEntry> ra
                           uint64_t lsn) {
   Object& owner = object({head.volume, head.object}, SetId::from_packed(head.set));
   touch(owner);
-  owner.floor = std::max(owner.floor, Version::from_packed(head.version));
-  owner.changed = std::max(owner.changed, owner.floor);
+  owner.set_floor(std::max(owner.floor(), Version::from_packed(head.version)));
+  owner.changed = std::max(owner.changed, owner.floor());
   for (const RangeEntry& range : ranges) {
     // An older write may have been said again behind the discard's own record, and be shown by now.
     for (uint32_t block = owner.next_used(range.first_block);
@@ -477,7 +471,7 @@ void State::add_tombstone(const ObjectBody& head, std::span<const RangeEntry> ra
     owner.add_range(range.first_block, range.block_count, Version::from_packed(range.version));
     owner.changed = std::max(owner.changed, Version::from_packed(range.version));
   }
-  set_tombstone_lsn(owner, owner.tombstone_lsn == 0 ? lsn : std::min(owner.tombstone_lsn, lsn));
+  set_tombstone_lsn(owner, owner.tombstone_lsn() == 0 ? lsn : std::min(owner.tombstone_lsn(), lsn));
   erase_if_empty(owner);
 }
 
@@ -511,11 +505,12 @@ void State::finish_recovered(const ObjectBody& head,
     owner.add_range(block, 1, changed);
   }
   if (changed > owner.changed) {
-    owner.floor = changed;
+    owner.set_floor(changed);
     owner.changed = changed;
   }
   if (owner.has_tombstone())
-    set_tombstone_lsn(owner, owner.tombstone_lsn == 0 ? lsn : std::min(owner.tombstone_lsn, lsn));
+    set_tombstone_lsn(owner,
+                      owner.tombstone_lsn() == 0 ? lsn : std::min(owner.tombstone_lsn(), lsn));
   erase_if_empty(owner);
 }
 

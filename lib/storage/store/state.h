@@ -16,9 +16,8 @@
 #include <span>
 #include <vector>
 
-#include "platform/base/flat_map.h"
 #include "platform/base/set_table.h"
-#include "storage/store/index.h"
+#include "storage/store/object_table.h"
 #include "storage/store/records.h"
 #include "storage/store/set_state.h"
 #include "storage/store/slot_table.h"
@@ -42,8 +41,8 @@ class State {
   const SlotTable& table() const { return table_; }
   Sums& sums() { return sums_; }
   const Sums& sums() const { return sums_; }
-  Object* find(ObjectId id);
-  const Object* find(ObjectId id) const { return const_cast<State*>(this)->find(id); }
+  Object* find(ObjectId id) { return objects_.find(id); }
+  const Object* find(ObjectId id) const { return objects_.find(id); }
   SetState& set(SetId id);
   const SetState* find_set(SetId id) const { return sets_by_id_.find(id); }
   SetState* find_set(SetId id) { return sets_by_id_.find(id); }
@@ -116,7 +115,7 @@ class State {
   const std::set<std::pair<uint64_t, ObjectId>>& tombstones() const { return tombstones_; }
   void set_tombstone_lsn(Object& object, uint64_t lsn);  // also when its ranges have changed
   uint64_t tombstone_bytes() const { return tombstone_bytes_; }  // that they take of the log
-  static size_t tombstone_bytes_of(const Object& object);
+  static size_t tombstone_bytes_of(const Object& object, uint64_t lsn);
   // Operations kept per set: limits::set_undecided_max, fewer where those of all sets would fill
   // more than their share of the log: they are said again each time that it goes round.
   size_t operations_kept() const;
@@ -179,7 +178,7 @@ class State {
   SlotTable table_;
   ChunkPool chunks_;
   Sums sums_;
-  FlatMap<ObjectId, std::unique_ptr<Object>> objects_;  // never iterated
+  ObjectTable objects_;
   std::map<SetId, SetState> sets_;
   SetTable<SetState> sets_by_id_;         // the same, found in one step
   std::map<VolumeId, uint32_t> volumes_;  // objects of each

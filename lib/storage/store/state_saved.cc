@@ -29,7 +29,7 @@ Status State::load_object(Bytes saved, uint64_t tail) {
   if (find(id) != nullptr) return impossible();
   Object& owner = object(id, SetId::from_packed(head.set));
   owner.changed = Version::from_packed(head.changed);
-  owner.floor = Version::from_packed(head.floor);
+  owner.set_floor(Version::from_packed(head.floor));
   std::vector<DiscardRange> ranges(head.ranges);
   for (size_t i = 0; i < ranges.size(); i++) {
     const auto range = load<RangeEntry>(saved.subspan(sizeof head + i * sizeof(RangeEntry)));
@@ -37,10 +37,10 @@ Status State::load_object(Bytes saved, uint64_t tail) {
   }
   owner.set_ranges(std::move(ranges));
   bool free = true;
-  owner.restore_slots(
-      {head.runs, head.filled}, saved.subspan(sizeof head + head.ranges * sizeof(RangeEntry)),
-      [&](uint32_t slot) { table_.own_soon(slot); },
-      [&](uint32_t slot) { free = table_.own(slot) && free; });
+  owner.restore_slots({head.runs, head.filled, head.listed},
+                      saved.subspan(sizeof head + head.ranges * sizeof(RangeEntry)));
+  owner.for_each_slot([&](uint32_t slot) { table_.own_soon(slot); },
+                      [&](uint32_t slot) { free = table_.own(slot) && free; });
   blocks_decided_ += owner.blocks_used();
   if (!free || owner.has_tombstone() != (head.tombstone_lsn != 0)) return impossible();
   if (head.tombstone_lsn != 0) set_tombstone_lsn(owner, std::max(head.tombstone_lsn, tail));

@@ -163,6 +163,9 @@ class Store {
   virtual void save_index(Done durable) = 0;
   // Makes a disk of format 1.2 one of 1.3 soon, for good; others stay as they are. Calls go on.
   virtual void raise_format() = 0;
+  // No program before version 0.4 will open the disk any more. So it may hold more objects, and its
+  // saved index may have lists.
+  virtual void allow_thin_objects() = 0;
   // Tells the drive of all free space in the background, without the usual delay
   // (store/discarder.h). False: it takes no discards.
   virtual bool discard_free_space() = 0;
@@ -183,8 +186,8 @@ class Store {
   virtual io::Disk& device() = 0;
 };
 
-// Into how many runs of adjacent slots a MiB of data is split, from 1 to 253. A run that begins
-// with a chunk (store/index.h) does not count.
+// Into how many runs of adjacent slots a MiB of data is split, from 1 to 256. A run that begins
+// with an object or a chunk (store/block_map.h) does not count.
 uint16_t runs_per_mib(const Store& store);
 
 }  // namespace sp::store

@@ -22,9 +22,10 @@ StoreImpl::StoreImpl(io::Host& host, std::unique_ptr<io::Disk> disk,
       reclaimer_(*this, {host, *disk, superblock_.layout, options_, state_, loader_, builder_}),
       discarder_(host, state_.table(), options, [this] { pump(); }),
       slot_io_(*disk, state_, loader_),
+      joiner_(host.reactor, *disk),
       packer_(host.reactor, state_, slot_io_, options,
               {[this] { wake(); }, [this](Error error) { fail(std::move(error)); }}),
-      saver_(host, superblock, state_, options),
+      saver_(host, superblock, state_, options_),
       lazy_timer_(host.reactor),
       late_timer_(host.reactor),
       disk_(std::move(disk)) {}
@@ -93,7 +94,9 @@ bool StoreImpl::is_complete_copy(SetId id) const {
 }
 
 uint64_t StoreImpl::object_limit() const {
-  return std::max(objects_min, state_.table().slot_count() / slots_per_object_least);
+  const uint64_t slots = state_.table().slot_count();
+  return options_.has_thin_objects ? std::max(objects_min, slots / slots_per_object_least)
+                                   : std::max(old_objects_min, slots / old_slots_per_object_least);
 }
 
 Operation* StoreImpl::new_operation(Operation::Kind kind, Done done) {
@@ -220,7 +223,8 @@ void StoreImpl::add_present(ObjectId id, uint16_t first_block, uint16_t block_co
     if (object->slot(block) != no_slot)
       into[block++] = true;
     else
-      block = end - block > Object::chunk_blocks ? object->next_used(block) : block + 1;
+      block = object->is_thin() || end - block > Object::chunk_blocks ? object->next_used(block)
+                                                                      : block + 1;
   }
 }
 
@@ -289,9 +293,9 @@ std::vector<ObjectId> StoreImpl::changed_objects(SetId set, Version after, Objec
   std::vector<ObjectId> changed;
   const SetState* state = state_.find_set(set);
   if (state == nullptr) return changed;
-  for (auto it = state->objects.upper_bound(cursor);
+  for (auto it = state->objects.first_after(cursor);
        it != state->objects.end() && changed.size() < count_max; ++it)
-    if (it->second->changed > after) changed.push_back(it->first);
+    if (it->changed > after) changed.push_back(it->id);
   return changed;
 }
 

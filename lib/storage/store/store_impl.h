@@ -13,6 +13,7 @@
 #include "storage/store/index_saver.h"
 #include "storage/store/lanes.h"
 #include "storage/store/packer.h"
+#include "storage/store/read_joiner.h"
 #include "storage/store/reclaimer.h"
 #include "storage/store/round.h"
 #include "storage/store/shared_device.h"
@@ -74,6 +75,7 @@ class StoreImpl final : public Store, private ReclaimedLog {
   void checkpoint(Done durable) override;
   void save_index(Done durable) override;
   void raise_format() override;
+  void allow_thin_objects() override { options_.has_thin_objects = true; }
   bool discard_free_space() override { return discarder_.discard_all(); }
   void pack(const PackRequest& request, std::function<void(PackStep)> done) override;
   PackCounts pack_counts() const override;
@@ -256,6 +258,7 @@ class StoreImpl final : public Store, private ReclaimedLog {
   Raise raise_ = Raise::no;
   Discarder discarder_;
   SlotIo slot_io_;
+  ReadJoiner joiner_;
   Packer packer_;
   uint8_t writes_to_refuse_ = 2, recoveries_to_refuse_ = 2;  // by points of io/buggify.def
   IndexSaver saver_;

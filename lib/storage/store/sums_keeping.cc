@@ -10,7 +10,7 @@ namespace sp::store {
 void StoreImpl::keep_sums(SetId id, KeepSums kind) {
   SetState* const set = state_.find_set(id);
   if (failure_ || set == nullptr || set->sums == kind || options_.sums_bytes_per_tib == 0) return;
-  for (const auto& [name, object] : set->objects) state_.sums().erase(*object);
+  for (Object& object : set->objects) state_.sums().erase(object);
   set->sums = kind;
   if (kind == KeepSums::no || kind == KeepSums::where_read || set->objects.empty()) return;
   // A sweep that is under way goes on, for a whole lap from where it is.

@@ -32,6 +32,7 @@ io::Duration CodingPace::after(GroupId group) const {
 void CodingPace::tick() {
   const io::Instant now = context_.now();
   const double seconds = std::chrono::duration<double>(now - std::exchange(ticked_, now)).count();
+  for (auto& [disk, pace] : rebuilds_) pace.tick(requests() != requests_at_tick_);
   looks = looks_of_tick;
   moves.tick(map::move_rate(context_.map().cluster), seconds);
   requests_before_ = std::exchange(requests_at_tick_, requests());

@@ -8,6 +8,7 @@
 
 #include "cluster/wire/stripe_messages.h"
 #include "storage/upkeep/move_pace.h"
+#include "storage/upkeep/rebuild_pace.h"
 #include "storage/upkeep/serving.h"
 
 namespace sp::upkeep {
@@ -37,6 +38,12 @@ class CodingPace {
   // most. Zero: no rest.
   io::Duration rest_after(io::Instant began, uint32_t alike, uint32_t pieces) const;
 
+  RebuildPace& rebuilds_from(DiskId disk) {
+    const auto [pace, is_new] = rebuilds_.try_emplace(disk, context_.host);
+    if (is_new) pace->second.tick(requests() != requests_before_);
+    return pace->second;
+  }
+
   uint32_t looks = 0;    // at objects, that are left in this tick
   uint32_t thawing = 0;  // objects
   MovePace moves;        // of the joiners and the keeper, in all groups
@@ -52,10 +59,13 @@ class CodingPace {
   void ask_ages(ServiceId server, const std::vector<SetId>& sets);
   wire::AgesReply ages(const wire::AskAges& request) const;
   void learn(const wire::Age& age);
-  uint64_t requests() const { return context_.counters.reads + context_.counters.writes; }
+  uint64_t requests() const {
+    return context_.counters.reads + context_.counters.writes + context_.counters.copy_writes;
+  }
 
   Context& context_;
-  std::map<SetId, std::deque<Mark>> marks_;      // ascending
+  std::map<SetId, std::deque<Mark>> marks_;  // ascending
+  std::map<DiskId, RebuildPace> rebuilds_;
   std::map<GroupId, double> owed_;               // bytes that were moved ahead of the rate
   std::set<std::pair<SetId, ServiceId>> asked_;  // for its marks
   io::Instant ticked_, marked_, ask_next_;

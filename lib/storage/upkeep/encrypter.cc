@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "cluster/map/encryption_rules.h"
+#include "storage/disk/journal_disk.h"
 #include "storage/disk/rewrite_superblocks.h"
 
 namespace sp::upkeep {
@@ -122,6 +123,9 @@ void Encrypter::begin() {
 void Encrypter::convert() {
   if (is_busy_ || !has_turn_ || superblock_.keys.converting == 0 || !is_usable()) return;
   if (keyed_at_ && disk_.counts->in_flight > 0 && disk_.counts->oldest <= *keyed_at_) return;
+  if (keyed_at_ && disk_.journal != nullptr &&
+      disk_.journal->oldest_write().value_or(io::Instant::never()) <= *keyed_at_)
+    return;
   if (device_.boundary() == disk::last_boundary(superblock_.layout)) {
     disk::Superblock next = superblock_;
     ++next.keys.generation;

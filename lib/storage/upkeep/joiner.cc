@@ -47,6 +47,10 @@ void Joiner::tick() {
 
 MovePace& Joiner::pace() const { return SetWork::of(primary_).member_.pace().moves; }
 
+RebuildPace& Joiner::disk_pace() const {
+  return SetWork::of(primary_).member_.pace().rebuilds_from(primary_.disk().id);
+}
+
 bool Joiner::lacks_copies() const {
   const auto& groups = primary_.context().map().groups;
   const auto group = groups.find(primary_.set().group);
@@ -80,11 +84,11 @@ bool Joiner::is_move() const {
 }
 
 void Joiner::resume_parked() {
-  if (parked_.empty()) return;
+  if (parked_.empty() && turns_awaited_ == 0) return;
   moved_ = primary_.context().now();  // it is not the copy that is waited for
   const uint32_t round = round_;
   for (auto& chunk : std::exchange(parked_, {}))
-    if (round == round_) read_chunk(std::move(chunk));
+    if (round == round_) start_chunk(std::move(chunk));
 }
 
 // A server may answer for all but one disk. The copy of that one holds a place that others wait
@@ -120,6 +124,7 @@ void Joiner::leave() {
   holds_place_ = false;
   move_place_.reset();
   parked_.clear();
+  turns_awaited_ = 0;
   check_.reset();
 }
 

@@ -35,6 +35,7 @@
 #include "storage/serve/leadership.h"
 #include "storage/upkeep/copy_difference.h"
 #include "storage/upkeep/move_pace.h"
+#include "storage/upkeep/rebuild_pace.h"
 #include "storage/upkeep/serving.h"
 
 namespace sp::upkeep {
@@ -69,11 +70,13 @@ class Joiner {
     promoting,
     stopped
   };
+  struct Parcel;
   struct Chunk;
   static Joiner* find(const std::weak_ptr<Primary>& primary, DiskId disk, uint32_t round,
                       std::shared_ptr<Primary>& keep);
 
   MovePace& pace() const;
+  RebuildPace& disk_pace() const;
   bool lacks_copies() const;
   bool is_urgent() const;
   uint64_t blocks_used_max() const;
@@ -103,9 +106,12 @@ class Joiner {
   void all_sent();
   void start_object(ObjectId object);
   void compare_object(ObjectId object, wire::InspectCopyReply copy);
-  void read_chunk(std::shared_ptr<Chunk> chunk);
-  void read_run(std::shared_ptr<Chunk> chunk);
-  void send_object(std::shared_ptr<Chunk> chunk, const wire::InspectCopyReply& copy);
+  void send_object(const std::shared_ptr<Parcel>& parcel, const wire::InspectCopyReply& copy);
+  bool seeks() const;  // one of the two disks is a hard disk
+  std::shared_ptr<Chunk> next_chunk(const std::shared_ptr<Parcel>& parcel) const;
+  void start_chunk(std::shared_ptr<Chunk> chunk);
+  void read_chunk(const std::shared_ptr<Chunk>& chunk);
+  void send_read(std::shared_ptr<Chunk> chunk);
   void send_chunk(std::shared_ptr<Chunk> chunk);
   void list_blocks(wire::RecoverObject& request, const store::ObjectState& now) const;
   void send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectState& now);
@@ -138,6 +144,7 @@ class Joiner {
   bool holds_place_ = false;                    // one of the server's recoveries in flight
   MovePace::Place move_place_;                  // beside that, of a move
   std::vector<std::shared_ptr<Chunk>> parked_;  // wait for the rate of moves
+  uint32_t turns_awaited_ = 0;                  // at the RebuildPace
   std::shared_ptr<SourceCheck> check_;
   bool command_open_ = false;
   io::Instant next_;

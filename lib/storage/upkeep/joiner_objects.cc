@@ -17,6 +17,7 @@ namespace {
 // 128 blocks the p99 of reads beside a recovery was half as much again (tests/bench/failure.sh); a
 // disk that seeks needs long pieces all the same.
 constexpr size_t solid_state_blocks = 32;
+constexpr size_t chunk_runs_max = 32;  // they are read at once, and each may be a seek
 constexpr io::Duration interrupted_below =
     std::chrono::milliseconds(400);  // buggify; well within what liveness allows
 // Copies that do not answer may hold a block that is damaged here: so long they are waited for.
@@ -24,18 +25,34 @@ constexpr io::Duration absent_waited_below = std::chrono::milliseconds(800);
 constexpr io::Duration freeing_pause = std::chrono::seconds(20);
 }  // namespace
 
-// Part of one object on its way: at most Tuning::recovery_blocks carried blocks.
-struct Joiner::Chunk {
+// One object on its way.
+struct Joiner::Parcel {
   store::ObjectState state;
-  std::vector<uint16_t> wanted;  // indices into state.blocks, of the whole object
-  size_t first = 0;              // of this chunk in wanted
+  std::vector<uint16_t> wanted;  // indices into state.blocks
+  size_t given = 0;              // so many of these are in chunks
+  size_t chunks_open = 0;
+};
+
+// Part of it: at most Tuning::recovery_blocks carried blocks.
+struct Joiner::Chunk {
+  // Neighbouring blocks, which one call reads.
+  struct Run {
+    size_t at = 0, count = 0;            // in this chunk
+    std::shared_ptr<LostBlocks> lost{};  // no copy has their content
+    std::vector<store::BlockRead> read{};
+  };
+  std::shared_ptr<Parcel> parcel;
+  size_t first = 0;  // in wanted
   size_t count = 0;
-  size_t read_to = 0;  // of this chunk
-  size_t run = 0;      // blocks of the read at work
-  std::vector<store::BlockState> carried;
-  std::shared_ptr<LostBlocks> run_lost;  // of that run: no copy has their content
-  std::vector<store::BlockState> lost;   // of this chunk
-  Buffer data;                           // content of carried, in order
+  std::vector<Run> runs;
+  size_t runs_open = 0;
+  std::vector<store::BlockState> carried, lost;
+  Buffer data;  // content of carried, in order
+  std::shared_ptr<RebuildPace::Turn> turn;
+
+  const store::BlockState& block(size_t at) const {
+    return parcel->state.blocks[parcel->wanted[first + at]];
+  }
 };
 
 void Joiner::send_more() {
@@ -120,15 +137,16 @@ void Joiner::compare_object(ObjectId object, wire::InspectCopyReply copy) {
         SP_JOINER_OR_RETURN(joiner);
         if (joiner->source_failed()) return;
         if (!state.ok()) return joiner->fail(state.error().message());
-        auto chunk = std::make_shared<Chunk>();
-        chunk->state = std::move(state).value();
-        chunk->state.object = object;
-        joiner->send_object(std::move(chunk), *copy);
+        const auto parcel = std::make_shared<Parcel>();
+        parcel->state = std::move(state).value();
+        parcel->state.object = object;
+        joiner->send_object(parcel, *copy);
       });
 }
 
-void Joiner::send_object(std::shared_ptr<Chunk> chunk, const wire::InspectCopyReply& copy) {
-  store::ObjectState& own = chunk->state;
+void Joiner::send_object(const std::shared_ptr<Parcel>& parcel,
+                         const wire::InspectCopyReply& copy) {
+  store::ObjectState& own = parcel->state;
   const ObjectDifference difference = difference_of(own, copy.blocks);
   for (size_t i = 0; i < own.blocks.size() && !is_freeing_; ++i) {
     if (own.blocks[i].version <= after_ || (follows_ && own.blocks[i].version > round_to_))
@@ -136,7 +154,7 @@ void Joiner::send_object(std::shared_ptr<Chunk> chunk, const wire::InspectCopyRe
     if (difference.equal[own.blocks[i].block])
       SP_PROBE(serve_rebuild_skips_blocks);
     else
-      chunk->wanted.push_back(static_cast<uint16_t>(i));
+      parcel->wanted.push_back(static_cast<uint16_t>(i));
   }
   if (compares_all_) {
     // The copy removes a deleted layer by itself.
@@ -144,97 +162,124 @@ void Joiner::send_object(std::shared_ptr<Chunk> chunk, const wire::InspectCopyRe
         !difference.surplus.is_zero() && !primary_.context().map().is_deleted(own.object.volume);
     must_clear_ = difference.has_diverged || (has_surplus && copy.has_many_tombstones);
     if (must_clear_) return fail("the copy differs too much, and has to be cleared");
-    if (chunk->wanted.empty() && !has_surplus) return object_done();
+    if (parcel->wanted.empty() && !has_surplus) return object_done();
     // The copy keeps blocks that are newer than this, and we have forgotten their discards.
     own.changed = std::max(own.changed, difference.surplus);
   }
-  if (chunk->wanted.empty() && SP_PLANTED_BUG(serve_recovers_content_only)) {
+  if (parcel->wanted.empty() && SP_PLANTED_BUG(serve_recovers_content_only)) {
     --objects_in_flight_;
     return send_more();
   }
-  read_chunk(std::move(chunk));
+  // A hard disk reads all of the object in one pass.
+  const uint32_t round = round_;
+  std::vector<std::shared_ptr<Chunk>> chunks = {next_chunk(parcel)};
+  while (seeks() && parcel->given < parcel->wanted.size()) chunks.push_back(next_chunk(parcel));
+  for (auto& chunk : chunks)
+    if (round == round_) start_chunk(std::move(chunk));
 }
 
-void Joiner::read_chunk(std::shared_ptr<Chunk> chunk) {
-  const Context& context = primary_.context();
-  const auto disk = context.map().disks.find(primary_.disk().id);
-  const bool seeks = disk != context.map().disks.end() && !disk->second.solid_state;
-  const size_t most = context.tuning.recovery_blocks;
-  chunk->count =
-      std::min({chunk->wanted.size() - chunk->first, most, seeks ? most : solid_state_blocks});
-  if (chunk->count > 0 && is_move() && !pace().may_send(chunk->count * limits::block_bytes)) {
+bool Joiner::seeks() const {
+  const auto& disks = primary_.context().map().disks;
+  return std::ranges::any_of(std::array{primary_.disk().id, disk_}, [&disks](DiskId id) {
+    const auto disk = disks.find(id);
+    return disk != disks.end() && !disk->second.solid_state;
+  });
+}
+
+std::shared_ptr<Joiner::Chunk> Joiner::next_chunk(const std::shared_ptr<Parcel>& parcel) const {
+  auto chunk = std::make_shared<Chunk>();
+  chunk->parcel = parcel;
+  chunk->first = parcel->given;
+  const size_t tuned = primary_.context().tuning.recovery_blocks;
+  const size_t most =
+      std::min({parcel->wanted.size() - chunk->first, tuned, seeks() ? tuned : solid_state_blocks});
+  for (size_t& at = chunk->count; at < most; at++) {
+    const bool follows = at > 0 && chunk->block(at).block == chunk->block(at - 1).block + 1;
+    if (!follows && chunk->runs.size() == chunk_runs_max) break;
+    if (!follows) chunk->runs.push_back({.at = at});
+    chunk->runs.back().count++;
+  }
+  parcel->given += chunk->count;
+  parcel->chunks_open++;
+  return chunk;
+}
+
+void Joiner::start_chunk(std::shared_ptr<Chunk> chunk) {
+  if (chunk->count == 0) return send_read(std::move(chunk));
+  if (is_move() && !pace().may_send(chunk->count * limits::block_bytes)) {
     SP_PROBE(serve_move_waits_for_rate);
     return parked_.push_back(std::move(chunk));
   }
-  chunk->read_to = 0;
-  chunk->carried.clear();
-  chunk->lost.clear();
-  chunk->data = chunk->count == 0 ? Buffer() : Buffer::allocate(chunk->count * limits::block_bytes);
-  read_run(std::move(chunk));
+  if (!seeks()) return read_chunk(chunk);
+  ++turns_awaited_;
+  const auto start = [weak = primary_.weak(), disk = disk_, round = round_,
+                      chunk](std::shared_ptr<RebuildPace::Turn> turn) {
+    SP_JOINER_OR_RETURN(joiner);
+    --joiner->turns_awaited_;
+    chunk->turn = std::move(turn);
+    joiner->read_chunk(chunk);
+  };
+  disk_pace().ask(static_cast<uint32_t>(chunk->count), is_urgent(), start);
 }
 
-// Reads the next run of neighbouring blocks; the data is packed, so a block that is gone meanwhile
-// leaves no gap.
-void Joiner::read_run(std::shared_ptr<Chunk> chunk) {
-  if (chunk->read_to == chunk->count) {
-    io::Host& host = primary_.context().host;
-    const uint32_t draw = SP_BUGGIFY(serve_recovery_pauses, host);
-    if (draw == 0) return send_chunk(std::move(chunk));
-    return host.reactor.later(std::chrono::milliseconds(1 + draw % 50),
-                              [weak = primary_.weak(), disk = disk_, round = round_, chunk] {
-                                SP_JOINER_OR_RETURN(joiner);
-                                joiner->send_chunk(chunk);
-                              });
+// All runs at once, so that the store can join those that lie together.
+void Joiner::read_chunk(const std::shared_ptr<Chunk>& chunk) {
+  const uint32_t round = round_;
+  chunk->data = Buffer::allocate(chunk->count * limits::block_bytes);
+  chunk->runs_open = chunk->runs.size();
+  primary_.tell_decided();  // so that the others can show the same versions
+  for (Chunk::Run& run : chunk->runs) {
+    if (round != round_) return;
+    run.lost = std::make_shared<LostBlocks>();
+    run.lost->wait_for_absent = pause_ < absent_waited_below;
+    auto done = [weak = primary_.weak(), disk = disk_, round, chunk = chunk,
+                 &run](Result<std::vector<store::BlockRead>> read) {
+      SP_JOINER_OR_RETURN(joiner);
+      if (!read.ok()) return joiner->fail(read.error().message());
+      run.read = std::move(read).value();
+      if (--chunk->runs_open == 0) joiner->send_read(chunk);
+    };
+    careful_read(primary_.context(), primary_.disk(), primary_.set(), chunk->parcel->state.object,
+                 chunk->block(run.at).block, static_cast<uint16_t>(run.count),
+                 chunk->data.mutable_bytes().subspan(run.at * limits::block_bytes,
+                                                     run.count * limits::block_bytes),
+                 false, run.lost, std::move(done));
   }
-  const auto at = [&](size_t i) -> const store::BlockState& {
-    return chunk->state.blocks[chunk->wanted[chunk->first + i]];
-  };
-  chunk->run = 1;
-  while (chunk->read_to + chunk->run < chunk->count &&
-         at(chunk->read_to + chunk->run).block == at(chunk->read_to).block + chunk->run)
-    ++chunk->run;
-  const MutableBytes into = chunk->data.mutable_bytes().subspan(
-      chunk->carried.size() * limits::block_bytes, chunk->run * limits::block_bytes);
-  const auto first = at(chunk->read_to).block;
-  const auto object = chunk->state.object;
-  const auto run = static_cast<uint16_t>(chunk->run);
-  const auto lost = chunk->run_lost = std::make_shared<LostBlocks>();
-  lost->wait_for_absent = pause_ < absent_waited_below;
-  auto done = [weak = primary_.weak(), disk = disk_, round = round_, chunk = std::move(chunk),
-               into](Result<std::vector<store::BlockRead>> read) {
-    SP_JOINER_OR_RETURN(joiner);
-    if (!read.ok()) return joiner->fail(read.error().message());
-    size_t kept = 0;
-    for (size_t i = 0; i < chunk->run; ++i) {
-      const uint16_t index = chunk->wanted[chunk->first + chunk->read_to + i];
-      const store::BlockRead& block = (*read)[i];
-      if (block.version < chunk->state.blocks[index].version)
+}
+
+// The data is packed, so a block that is gone meanwhile leaves no gap.
+void Joiner::send_read(std::shared_ptr<Chunk> chunk) {
+  if (chunk->turn) chunk->turn->note_read();
+  for (const Chunk::Run& run : chunk->runs) {
+    for (size_t i = 0; i < run.count; ++i) {
+      const store::BlockState& listed = chunk->block(run.at + i);
+      const store::BlockRead& block = run.read[i];
+      if (block.version < listed.version)
         continue;  // discarded meanwhile: the copy hears of that by itself
-      if (block.version > chunk->state.blocks[index].version)
-        SP_PROBE(serve_recovered_block_written_meanwhile);
-      const uint16_t number = chunk->state.blocks[index].block;
-      const auto& lost_here = chunk->run_lost->blocks;
-      if (std::binary_search(lost_here.begin(), lost_here.end(), number)) {
-        chunk->lost.push_back({number, block.version, block.crc});
+      if (block.version > listed.version) SP_PROBE(serve_recovered_block_written_meanwhile);
+      if (std::ranges::binary_search(run.lost->blocks, listed.block)) {
+        chunk->lost.push_back({listed.block, block.version, block.crc});
         continue;
       }
-      if (kept != i)
-        std::copy_n(into.data() + i * limits::block_bytes, limits::block_bytes,
-                    into.data() + kept * limits::block_bytes);
-      ++kept;
-      chunk->carried.push_back({number, block.version, block.crc});
+      if (chunk->carried.size() != run.at + i)
+        std::copy_n(chunk->data.data() + (run.at + i) * limits::block_bytes, limits::block_bytes,
+                    chunk->data.data() + chunk->carried.size() * limits::block_bytes);
+      chunk->carried.push_back({listed.block, block.version, block.crc});
     }
-    chunk->read_to += chunk->run;
-    joiner->read_run(chunk);
-  };
-  primary_.tell_decided();  // so that the others can show the same versions
-  careful_read(primary_.context(), primary_.disk(), primary_.set(), object, first, run, into, false,
-               lost, std::move(done));
+  }
+  io::Host& host = primary_.context().host;
+  const uint32_t draw = SP_BUGGIFY(serve_recovery_pauses, host);
+  if (draw == 0) return send_chunk(std::move(chunk));
+  host.reactor.later(std::chrono::milliseconds(1 + draw % 50),
+                     [weak = primary_.weak(), disk = disk_, round = round_, chunk] {
+                       SP_JOINER_OR_RETURN(joiner);
+                       joiner->send_chunk(chunk);
+                     });
 }
 
 // With the state of the object as it is now.
 void Joiner::send_chunk(std::shared_ptr<Chunk> chunk) {
-  const ObjectId object = chunk->state.object;
+  const ObjectId object = chunk->parcel->state.object;
   if (source_failed()) return;
   primary_.disk().store->object_state(object,
                                       [weak = primary_.weak(), disk = disk_, round = round_,
@@ -275,8 +320,8 @@ void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectStat
   request.epoch = primary_.epoch();
   request.revision = primary_.row().revision;
   request.blocks_used_max = blocks_used_max();
-  request.object = chunk->state.object;
-  request.changed = std::max(now.changed, chunk->state.changed);
+  request.object = chunk->parcel->state.object;
+  request.changed = std::max(now.changed, chunk->parcel->state.changed);
   list_blocks(request, now);
   Buffer data = chunk->data;
   const auto is_current = [this, &now](const store::BlockState& read) {
@@ -322,16 +367,18 @@ void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectStat
 void Joiner::chunk_applied(std::shared_ptr<Chunk> chunk, Result<wire::RecoverObjectReply> reply) {
   if (!reply.ok()) return fail(reply.error().message());
   if (!reply->ok) {
-    refused_ = chunk->state.object;
+    refused_ = chunk->parcel->state.object;
     return fail(reply->text);
   }
   // Not again and again: a recovery of many small steps would never end.
   if (pause_ < interrupted_below && SP_BUGGIFY(serve_recovery_interrupted, primary_.context().host))
     return fail("interrupted");
   moved_ = primary_.context().now();
-  chunk->first += chunk->count;
-  if (chunk->first < chunk->wanted.size()) return read_chunk(std::move(chunk));
-  object_done();
+  chunk->turn.reset();
+  Parcel& parcel = *chunk->parcel;
+  parcel.chunks_open--;
+  if (parcel.given < parcel.wanted.size()) return start_chunk(next_chunk(chunk->parcel));
+  if (parcel.chunks_open == 0) object_done();
 }
 
 void Joiner::object_done() {

@@ -3,6 +3,7 @@
 namespace sp::upkeep {
 
 namespace {
+constexpr size_t nearly_cold_divisor = 16;
 constexpr size_t stuck_max = 4096;
 constexpr int stuck_rests = 3;  // of the coder's longest
 }  // namespace
@@ -13,8 +14,18 @@ const map::Band* MemberSet::band() const {
   return map::band_of(context().map(), map::column_of_set(id(), row->data).band);
 }
 
+void MemberSet::ordered(const wire::CopyRecord& record) {
+  if (coding() != nullptr)
+    recent_.add(record.object, record.block_count, record.version, decided_to());
+  else if (!recent_.is_empty())
+    recent_ = {};
+}
+
 bool MemberSet::is_quiet(ObjectId object) const {
-  return disk().store->changed(object) <= pace_.quiet_to(id(), decided_to());
+  const Version quiet_to = pace_.quiet_to(id(), decided_to());
+  const std::optional<uint32_t> recent = recent_.blocks_after(object, quiet_to);
+  if (disk().store->changed(object) <= quiet_to) return true;
+  return recent && *recent > 0 && *recent * nearly_cold_divisor <= content().plain(object).count();
 }
 
 void MemberSet::stick(ObjectId object) {

@@ -8,6 +8,7 @@
 #include "cluster/map/split_rules.h"
 #include "storage/upkeep/coding_pace.h"
 #include "storage/upkeep/orders.h"
+#include "storage/upkeep/recent_writes.h"
 
 namespace sp::upkeep {
 
@@ -30,6 +31,8 @@ class MemberSet : public Orders {
   stripe::Unit unit(ObjectId object, uint32_t k) const {
     return stripe::unit_of(object, shift(object), k);
   }
+  void ordered(const wire::CopyRecord& record);
+  // In the waiting time of the coder it has got no writes, or few for its size.
   bool is_quiet(ObjectId object) const;
 
   // Something of it could not be read, or its note found no room: it is left alone for a while.
@@ -42,6 +45,7 @@ class MemberSet : public Orders {
 
  private:
   CodingPace& pace_;
+  mutable RecentWrites recent_;
   std::map<ObjectId, io::Instant> stuck_until_;
 };
 

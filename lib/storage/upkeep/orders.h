@@ -32,8 +32,8 @@ class Orders {
   Version decided_to() const { return primary_.decided_to(); }
   Version ordered_to() const;  // all that is ordered by now is decided with this
 
-  size_t room() const;         // records that may be ordered now
-  size_t room_of_set() const;  // by what is bounded otherwise
+  size_t room() const;                            // records that may be ordered now
+  size_t room_of_set() const;                     // by what is bounded otherwise
   Space::Answer room_for(uint32_t blocks) const;  // that leaves the last space to clients
   Space::Answer room_for_note() const;
 

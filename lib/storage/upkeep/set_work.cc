@@ -96,6 +96,7 @@ void SetWork::peer_ready() {
 }
 
 void SetWork::ordered(const wire::CopyRecord& record) {
+  member_.ordered(record);
   loans_.ordered(record);
   thaw_.ordered(record);
 }

@@ -51,6 +51,9 @@ std::string show_client(const NodeConfig& node) {
   if (node.block_devices != usual.block_devices)
     out += fmt::format("block_devices = {}\n", node.block_devices);
   if (!node.block_way.empty()) out += fmt::format("block_way = {}\n", toml_string(node.block_way));
+  for (size_t i = 0; i < node.journals.size(); ++i)
+    out += (i == 0 ? "journals = [" : ", ") + toml_string(node.journals[i]);
+  if (!node.journals.empty()) out += "]\n";
   if (node.block_poll != usual.block_poll || !node.block_cpus.empty())
     out += fmt::format("block_poll = \"{}us\"\n", node.block_poll.count());
   if (node.vhost_dir != usual.vhost_dir)

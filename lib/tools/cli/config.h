@@ -56,7 +56,8 @@ struct NodeConfig {
   std::vector<std::string> other_addresses;  // on networks 2 to 4; empty where it has none
   std::string disk_secret{};                 // where it comes from; empty: the default file
   io::ReactorKind reactor = io::ReactorKind::automatic;
-  std::string block_way{};  // "ublk", "nbd" or "fuse"; empty: sp-block chooses
+  std::string block_way{};              // "ublk", "nbd" or "fuse"; empty: sp-block chooses
+  std::vector<std::string> journals{};  // paths of the journals of its hard disks
 };
 
 struct Config {

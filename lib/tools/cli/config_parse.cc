@@ -293,9 +293,22 @@ void check_shared_cpus(Faults& faults, const toml::table& table, const std::stri
 }
 
 bool is_disk_path(std::string_view path) {
-  for (const std::string_view prefix : {"memory:/", "model:/"})
-    if (path.starts_with(prefix)) return path.size() > prefix.size();
+  const std::string file = io::file_below(path);
+  if (file != path) return file.size() > 1 && file.starts_with('/');
   return path.starts_with('/') || io::parse_drive_name(path).ok();
+}
+
+void read_journals(Section& section, NodeConfig& node) {
+  const toml::node* const journals = section.find("journals");
+  if (journals == nullptr) return;
+  if (!journals->is_array()) return section.wrong(*journals, "journals", "a list of paths");
+  for (const toml::node& element : *journals->as_array()) {
+    const auto path = element.value_exact<std::string>();
+    if (path && io::file_below(*path).starts_with('/'))
+      node.journals.push_back(*path);
+    else
+      section.wrong(element, "journals", "a list of absolute paths");
+  }
 }
 
 void read_server(Faults& faults, const toml::table& table, const std::string& name,
@@ -479,6 +492,7 @@ void read_client(Section& section, const toml::table& table, NodeConfig& node) {
     else
       section.wrong(*table.get("block_way"), "block_way", R"("auto", "ublk", "nbd" or "fuse")");
   }
+  read_journals(section, node);
   read_block_threads(section, table, node);
   read_vhost(section, table, node);
 }
@@ -618,6 +632,9 @@ void check_whole(Faults& faults, const Config& config) {
           faults.add(fmt::format("node.{} holds the disk {} twice", id, disk));
       }
     }
+    for (const auto& journal : node.journals)
+      if (!disks.insert(fmt::format("{} {}", id, journal)).second)
+        faults.add(fmt::format("node.{} has the journal {} twice, or also as a disk", id, journal));
   }
   check_addresses(faults, config);
   check_other_addresses(faults, config);

@@ -47,12 +47,6 @@ std::string beside(const std::filesystem::path& file, const std::string& name) {
   return file.lexically_normal().replace_filename(name);
 }
 
-std::string file_of_disk(const std::string& disk) {
-  for (const std::string_view prefix : {std::string_view("memory:"), io::model_prefix})
-    if (disk.starts_with(prefix)) return disk.substr(prefix.size());
-  return disk;
-}
-
 }  // namespace
 
 bool is_known_user(const std::string& user) {
@@ -87,7 +81,9 @@ std::vector<Rule> rules_of(const cli::Config& config, const cli::NodeConfig* nod
     if (node == nullptr) continue;
     for (const auto& [instance, server] : node->servers)
       for (const std::string& disk : server.disks)
-        allow(disks, file_of_disk(disk), Rule::Kind::disk);
+        allow(disks, io::file_below(disk), Rule::Kind::disk);
+    for (const std::string& journal : node->journals)
+      allow(disks, io::file_below(journal), Rule::Kind::disk);
   }
   return rules;
 }

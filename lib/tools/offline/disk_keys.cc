@@ -1,5 +1,7 @@
 #include "tools/offline/disk_keys.h"
 
+#include <fmt/format.h>
+
 #include "storage/nvme/offline_linux.h"
 #include "tools/cli/api_access.h"
 #include "tools/cli/disk_secret.h"
@@ -47,6 +49,26 @@ void add_recovery_key_option(cli::Options& options, disk::Keyring& keys, NodeSec
   });
 }
 
+void add_journal_options(cli::Options& options, disk::JournalSearch& search) {
+  options
+      .list("--journal", "PATH", search.paths,
+            "Also look here for the journals of hard disks. May be repeated.")
+      .flag("--without-journal", search.does_without,
+            "Read a hard disk also if its journal is lost. Its data may then be old.");
+  options.action([&options, &search]() -> std::optional<int> {
+    if (search.does_without)
+      fmt::print(stderr,
+                 "{}: warning: without its journal, a disk that was not stopped in order lacks "
+                 "writes, and may show old data\n",
+                 options.program());
+    const cli::ClusterOptions cluster;
+    if (const auto config = cluster.load(); config.ok())
+      if (const auto node = cluster.own(*config); node.ok())
+        search.paths.insert(search.paths.end(), node->journals.begin(), node->journals.end());
+    return std::nullopt;
+  });
+}
+
 Result<disk::KeyHolders> holders_of_new_disk(const cli::ClusterOptions& cluster,
                                              const std::string& public_key) {
   auto secrets = secrets_of_this_node(cluster);
@@ -63,7 +85,7 @@ Result<std::unique_ptr<disk::CipherDisk>> open_offline(io::RealHost& real, const
                                                        io::OpenOptions::Mode mode) {
   SP_TRY(const std::string device, nvme::offline_path(path));
   SP_TRY(auto opened, real.host().disks.open(device, {.mode = mode}));
-  return std::make_unique<disk::CipherDisk>(real.host().reactor, std::move(opened));
+  return disk::stack_on(real.host(), std::move(opened));
 }
 
 disk::Unlocked unlock_for_reading(io::RealHost& real, disk::CipherDisk& disk,

@@ -14,6 +14,9 @@ namespace sp {
 using NodeSecrets = std::function<Result<std::vector<crypto::KeyPair>>()>;
 void add_recovery_key_option(cli::Options& options, disk::Keyring& keys, NodeSecrets secrets = {});
 
+// Adds --journal and --without-journal. The journals of this node are searched too.
+void add_journal_options(cli::Options& options, disk::JournalSearch& search);
+
 // For a new disk of this node. Without `public_key` the cluster is asked for its recovery key.
 Result<disk::KeyHolders> holders_of_new_disk(const cli::ClusterOptions& cluster,
                                              const std::string& public_key);

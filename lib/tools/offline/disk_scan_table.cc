@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <functional>
 
+#include "platform/io/drive_name.h"
 #include "rescue/rebuild/items.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/lost_config.h"
@@ -92,8 +93,7 @@ Result<std::string> toml_of(std::vector<rescue::Seen> seen) {
   for (const rescue::Seen& one : seen)
     if (one.superblock)
       found[one.superblock->disk] =
-          one.path.starts_with("memory:") || one.path.starts_with("model:") ||
-                  one.path.starts_with("nvme:")
+          io::file_below(one.path) != one.path || one.path.starts_with(io::direct_prefix)
               ? one.path
               : std::filesystem::absolute(one.path).lexically_normal().string();
   // One that tells nothing does not matter while another one does.

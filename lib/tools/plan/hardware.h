@@ -31,6 +31,7 @@ struct Hardware {
     std::vector<Disk> disks;
   };
   std::vector<Node> nodes;
+  bool has_hard_disks = false;  // all of its drives, each with a journal
   uint32_t drive_count = 0;
   uint32_t unused_disks = 0;       // of the cluster; they count only for its limit
   std::vector<std::string> notes;  // what was left out of the input

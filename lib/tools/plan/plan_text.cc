@@ -6,6 +6,7 @@
 #include <functional>
 
 #include "cluster/map/band_rules.h"
+#include "tools/plan/node_needs.h"
 
 namespace sp::plan {
 namespace {
@@ -54,8 +55,11 @@ std::string for_programs(const Hardware& hardware, const std::vector<SchemePlan>
   for (const Failure& failure : failures())
     for (const char* key : {"Loss", "Rebuild", "Rebuildable", "RebuildSeconds"})
       columns.push_back({failure.name + key, key});
-  for (const char* key : {"fatalTriples", "triples", "note"}) columns.push_back({key, key});
+  for (const char* key :
+       {"fatalTriples", "triples", "note", "nodeMemoryLeast", "nodeMemoryMost", "nodeJournalBytes"})
+    columns.push_back({key, key});
   cli::Table table(std::move(columns));
+  const NodeNeeds needs = needs_of_largest_node(hardware);
   for (const SchemePlan& plan : plans) {
     const bool possible = plan.why_not.empty();
     std::vector<cli::Cell> row{name_of(plan),
@@ -76,6 +80,7 @@ std::string for_programs(const Hardware& hardware, const std::vector<SchemePlan>
     row.emplace_back(plan.fatal_triples);
     row.emplace_back(plan.triples);
     row.emplace_back(possible ? plan.warning : plan.why_not);
+    row.insert(row.end(), {needs.memory_least, needs.memory_most, needs.journal_bytes});
     table.add(std::move(row));
   }
   return table.format(output);
@@ -116,6 +121,13 @@ std::string for_people(const Hardware& hardware, const std::vector<SchemePlan>& 
   std::string text = fmt::format("Nodes: {}. Disks: {}. Capacity after formatting: {}.\n\n{}",
                                  hardware.nodes.size(), hardware.disk_count(),
                                  size(hardware.capacity_bytes()), table.format(output));
+  const NodeNeeds needs = needs_of_largest_node(hardware);
+  text += fmt::format(
+      "\nThe servers of the largest node need {} of memory, and up to {} with many "
+      "snapshots\nof databases.\n",
+      size(needs.memory_least), size(needs.memory_most));
+  if (needs.journal_bytes != 0)
+    text += fmt::format("Its journals need {} on flash.\n", size(needs.journal_bytes));
   std::string notes;
   for (const SchemePlan& plan : plans)
     if (const std::string note = plan.why_not + plan.warning; !note.empty())

@@ -40,7 +40,7 @@ refresh_host_copy() { # host, the new file
   if ! on "$1" cat /etc/sp/sp.toml >"$stage/copy"; then
     say "warning: ${name[$1]} keeps its sp.toml. When it answers, run:" \
       "sp-setup --add-host ${address[$1]}"
-  elif lost=$({ diff "$stage/copy" "$2" || true; } | grep '^<' | grep -v '^< disks = '); then
+  elif lost=$({ diff "$stage/copy" "$2" || true; } | grep '^<' | grep -Ev '^< (disks|journals) = '); then
     say "warning: ${name[$1]} keeps its sp.toml, which has lines of its own." \
       "Add new nodes there by hand:"$'\n'"$lost"
   elif ! cmp -s "$stage/copy" "$2"; then
@@ -95,6 +95,7 @@ check_addition() { # node
   check_copy "$1"
   [ "$status" = up ] || joining[$1]=1
   each_new_disk check_added_disk "$1"
+  check_journals "$1"
   [[ $status != up || -z $(units_to_restart "$1") ]] || check_may_stop "$1"
 }
 
@@ -179,6 +180,7 @@ job_add() {
     print_facts "$node" "$(node_at "${address[node]}")"
   done >"$stage/facts"
   make_plan add "${groups[@]/#/--group=}"
+  check_level_for_journals
   for node in "${nodes[@]}"; do check_copy "$node"; done
   for node in "${planned_nodes[@]}"; do check_addition "$node"; done
   if [ -n "$dry_run" ]; then
@@ -203,6 +205,7 @@ job_add() {
     retry 180 is_node_up "$node" ||
       fail 6 "$said. See 'journalctl -u sp-beacon' there, and the firewalls; then run this again"
     await_disks "$node" "$timeout_s"
+    attach_journals "$node"
     end_maintenance "$node"
   done
   fill_groups

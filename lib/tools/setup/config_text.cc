@@ -88,6 +88,24 @@ Status ConfigText::add_disks(NodeId node, uint8_t server, const std::vector<std:
                                           section, config_.path, list));
 }
 
+Status ConfigText::add_journals(NodeId node, std::vector<std::string> paths) {
+  cli::Config wanted = config_;
+  std::vector<std::string>& journals = wanted.nodes.at(node).journals;
+  std::erase_if(paths, [&](const auto& path) { return std::ranges::count(journals, path) != 0; });
+  if (paths.empty()) return {};
+  const std::string section = fmt::format("[node.{}]", node), list = quoted_list(paths);
+  const std::string last = journals.empty() ? "" : journals.back();
+  const std::string line_end = text_.find("\r\n") == std::string::npos ? "\n" : "\r\n";
+  journals.insert(journals.end(), paths.begin(), paths.end());
+  if (last.empty() ? insert_after(section, line_end + "journals = [" + list + "]", wanted)
+                   : insert_after(last + '"', ", " + list, wanted) ||
+                         insert_after(last + '\'', ", " + list, wanted))
+    return {};
+  return Error(Code::invalid, fmt::format("cannot extend the journals of {} in {}. Add {} there on "
+                                          "all nodes, and repeat the command",
+                                          section, config_.path, list));
+}
+
 void ConfigText::append(const std::string& lines) {
   if (!text_.ends_with('\n')) text_ += '\n';
   const bool is_of_windows = text_.find("\r\n") != std::string::npos;

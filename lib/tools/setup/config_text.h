@@ -26,6 +26,7 @@ class ConfigText {
   // Code::invalid if the result is no valid configuration.
   Status add_node(const cli::NodeConfig& node);
   Status add_disks(NodeId node, uint8_t server, const std::vector<std::string>& paths);
+  Status add_journals(NodeId node, std::vector<std::string> paths);  // those that it lacks
   void add_note(const DiskNote& note);
   void add_comment(const std::string& comment);
 

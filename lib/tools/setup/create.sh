@@ -78,6 +78,7 @@ check_first_node() { # node; sets `begun`
       "See MORE NODES in sp-install(7)"
   fi
   each_new_disk check_disk "$1"
+  check_journals "$1"
 }
 
 # The first voter makes the cluster, once: the option is gone before the unit can start again.
@@ -131,6 +132,7 @@ job_create() {
   [ -n "$begun" ] || bootstrap
   for node in "${planned_nodes[@]}"; do start_node "$node"; done
   for node in "${planned_nodes[@]}"; do await_disks "$node" 180; done
+  for node in "${planned_nodes[@]}"; do attach_journals "$node"; done
   create_defaults
   if [ -n "$encrypt" ]; then
     sp-encrypt set-recovery-key --public-key "$public_key" >&2

@@ -64,7 +64,7 @@ medium_of() { # path
 refuse_twins() { # node
   local path real
   local -A first=()
-  for path in ${drives[$1]}; do
+  for path in ${drives[$1]} ${journal_drive[$1]:-}; do
     real=$(on "$1" realpath -m "$path") || fail 7 "${address[$1]} does not answer"
     [ -z "${first[$real]:-}" ] ||
       fail 2 "${name[$1]}: ${first[$real]} and $path are the same drive: name it once"
@@ -162,6 +162,7 @@ make_disks() { # node
   has_disks "$1" || return 0
   [ -z "$encrypt" ] || on "$1" sp-encrypt new-secret >&2
   each_new_disk make_disk "$1"
+  make_journals "$1"
   on "$1" sh -c 'udevadm settle 2>/dev/null || true' # for the names of new partitions
 }
 

@@ -25,6 +25,10 @@ Status add_fact(const std::vector<std::string>& words, std::vector<Computer>& co
                          {}});
     return {};
   }
+  if (words[0] == "journal" && words.size() == 2 && !computers.empty()) {
+    computers.back().journal_drive = words[1];
+    return {};
+  }
   if (words[0] != "drive" || words.size() != 5 || computers.empty())
     return Error(Code::invalid, "it is neither a node nor a drive of one. See sp-setup-plan(8)");
   SP_TRY(const uint64_t parts, parse_number(words[3], drive_parts_max));

@@ -26,6 +26,7 @@ struct Computer {
   uint32_t core_count = 1;
   std::string fault_set;
   std::vector<Drive> drives;
+  std::string journal_drive{};  // for the journals of its hard disks; empty: none
 };
 
 // Code::invalid names the line.

@@ -195,6 +195,7 @@ Result<Layout> plan_growth(ConfigText file, const std::vector<Computer>& compute
     }
     for (const Drive& drive : computer.drives)
       SP_CHECK(place_new_drive(layout, view, computer, find_drive(layout.file, id, drive), groups));
+    SP_CHECK(place_journals(layout, id, computer));
   }
   add_growth_remarks(layout, view);
   return layout;

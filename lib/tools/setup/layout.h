@@ -15,6 +15,13 @@ struct PlacedDrive {
   std::vector<std::string> groups;
 };
 
+// A drive on flash, with one part for each of these disks.
+struct PlacedJournals {
+  Drive drive;
+  NodeId node = 0;
+  std::vector<DiskId> disks;
+};
+
 struct NewTemplate {
   std::string name, group;
   size_t copies = 0;
@@ -24,6 +31,7 @@ struct Layout {
   ConfigText file;
   std::vector<NodeId> nodes{};  // in the order of the computers
   std::vector<PlacedDrive> drives{};
+  std::vector<PlacedJournals> journals{};
   std::vector<NewTemplate> templates{};  // "default" is the last one
   std::vector<std::string> remarks{};    // for the administrator
 };
@@ -49,5 +57,7 @@ const char* group_of(Medium medium);
 PlacedDrive find_drive(const ConfigText& file, NodeId node, const Drive& drive);
 // Chooses a server for the drive unless it has one, and writes the drive into the file.
 Status record_drive(Layout& layout, PlacedDrive& placed, const Computer& computer);
+// For the hard disks of this node among the placed drives.
+Status place_journals(Layout& layout, NodeId node, const Computer& computer);
 
 }  // namespace sp::setup

@@ -136,6 +136,7 @@ Result<Layout> plan_cluster(ConfigText file, const std::vector<Computer>& comput
                                       " has other servers or drives; nothing was "
                                       "changed. 'sp-setup --add' extends a cluster");
     }
+    SP_CHECK(place_journals(layout, node.id, computer));
   }
   SP_CHECK(add_first_templates(layout));
   return layout;

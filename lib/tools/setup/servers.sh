@@ -1,10 +1,11 @@
 # shellcheck shell=bash disable=SC2016,SC2034,SC2154 # the parts of sp-setup share variables
 # The servers of the command line: from its words to the plan of sp-setup-plan.
 # Until the plan has numbered them, their index is above that of all nodes and hosts.
-servers=() other_addresses=() drives=() fault_set=() beacon=() votes=() manages=() planned_nodes=()
+servers=() other_addresses=() drives=() journal_drive=() fault_set=() beacon=() votes=() manages=() planned_nodes=()
 first_unnumbered=10000
 
-server_form='^[0-9A-Fa-f:][0-9A-Fa-f:.]*(\+[0-9A-Fa-f:.]*){0,3}(,/[A-Za-z0-9_./:@+=#-]+){0,99}$'
+server_form='^[0-9A-Fa-f:][0-9A-Fa-f:.]*(\+[0-9A-Fa-f:.]*){0,3}(,/[A-Za-z0-9_./:@+=#-]+){0,99}'
+server_form+='(,journal=/[A-Za-z0-9_./:@+=#-]+)?$'
 
 parse_servers() { # index of the first one in `words`
   local index server list rack=''
@@ -20,8 +21,10 @@ parse_servers() { # index of the first one in `words`
       fail 2 "'$rack' is no name of a fault set: use letters, digits, '_', '-' and '.'"
     [[ ${words[index]} =~ $server_form && ${words[index]%%[+,]*} == *[.:]* ]] ||
       fail 2 "'${words[index]}' is no server: write its IP address and the paths of up to 99" \
-        "disks, with commas between. Join the addresses of up to four networks with '+'"
-    IFS=, read -r "address[server]" list <<<"${words[index]}"
+        "disks, with commas between, and last any journal=DRIVE. Join the addresses of up to four" \
+        "networks with '+'"
+    [[ ${words[index]} != *,journal=* ]] || journal_drive[server]=${words[index]##*,journal=}
+    IFS=, read -r "address[server]" list <<<"${words[index]%,journal=*}"
     IFS=+ read -r "address[server]" "other_addresses[server]" <<<"${address[server]}"
     servers+=("$server") drives[server]=${list//,/ } fault_set[server]=$rack
   done
@@ -83,6 +86,7 @@ print_facts() { # server, its number in sp.toml or 0
   echo "node ${name[$1]} ${address[$1]}${other_addresses[$1]:++}${other_addresses[$1]}" \
     "$cores ${fault_set[$1]}"
   for path in ${drives[$1]}; do print_drive "$1" "$2" "$path"; done
+  [ -z "${journal_drive[$1]:-}" ] || print_journal_drive "$1"
 }
 
 planned() { sed -n "s/^$1 //p" "$stage/plan"; } # the first words of its lines

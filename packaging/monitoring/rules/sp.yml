@@ -775,6 +775,16 @@ groups:
           when: 'The scrub of a disk is paused, or it does not finish.'
           fix: 'sp-scrub status'
           see: 'SCRUB-LATE'
+      - alert: JournalUnused
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="JOURNAL", severity="warning"}[30s])) > 0
+        for: 5m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'a hard disk works without its journal'
+          when: 'The journal of a hard disk has failed or is missing, so the writes of that disk are slow.'
+          fix: 'sp-disk list'
+          see: 'JOURNAL'
       - alert: StateCopyMissing
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="STATE-COPY", severity="warning"}[30s])) > 0

@@ -7,6 +7,7 @@
 #include "crash/fates.h"
 #include "sim/cluster/stage.h"
 #include "sim/workload/read_back.h"
+#include "storage/store/log_page.h"
 
 namespace sp::sim {
 namespace {
@@ -17,16 +18,19 @@ struct EncryptedCluster {
   std::shared_ptr<disk::Keyring> keys = std::make_shared<disk::Keyring>(keys_of_nodes());
   Cluster cluster;
 
-  explicit EncryptedCluster(uint64_t seed, bool is_new = false) : cluster(seed, setup(is_new)) {
+  explicit EncryptedCluster(uint64_t seed, bool is_new = false, bool has_journals = false)
+      : cluster(seed, setup(is_new, has_journals)) {
     REQUIRE_EQ(cluster.start(), "");
     run(cluster, 300ms);
   }
 
-  ClusterSetup setup(bool is_new) const {
+  ClusterSetup setup(bool is_new, bool has_journals) const {
     ClusterSetup setup = one_volume();
     setup.disk_keys = keys;
     setup.formats_encrypted = is_new;
     setup.direct = 0b010;
+    setup.hard_disks = has_journals ? 0b101 : 0;
+    setup.journal_bytes = has_journals ? 2 << 20 : 0;
     setup.work.blocks = 24;
     setup.work.stride = 300;
     setup.world.disk.unwritten_is_noise = false;
@@ -78,7 +82,7 @@ struct EncryptedCluster {
 TEST_CASE("a cluster whose nodes die while its disks are encrypted has what was acknowledged") {
   for (uint64_t seed = 1; seed <= (test::whole_run() ? 40 : 2); ++seed) {
     CAPTURE(seed);
-    EncryptedCluster rig(seed);
+    EncryptedCluster rig(seed, false, seed % 2 == 0);
     Cluster& cluster = rig.cluster;
     io::SeededRandom random(seed);
     REQUIRE_EQ(rig.set_key(keys_of_rescue().recovery_keys[0]), "");
@@ -100,6 +104,35 @@ TEST_CASE("a cluster whose nodes die while its disks are encrypted has what was 
     rig.await_all(&map::DiskEncryption::is_encrypted);
     rig.check_content();
   }
+}
+
+TEST_CASE("no clear text stays in the journal of a disk that was encrypted in place") {
+  EncryptedCluster rig(1, false, true);
+  Cluster& cluster = rig.cluster;
+  const Cluster::Node& node = cluster.nodes[0];
+  const DiskId disk = node.server->disks[0];
+  rig.await([&] { return node.server->server->journal(disk)->is_in_use(); });
+  const std::string path = cluster.journal_of(node, disk);
+  const auto log_pages_in_clear = [&] {
+    const Buffer all = Buffer::allocate(cluster.setup.journal_bytes);
+    cluster.world.disks().peek(path, 0, all.mutable_bytes());
+    const Buffer first = Buffer::allocate(4096);
+    cluster.world.disks().peek(node.server->paths[0], 0, first.mutable_bytes());
+    const auto superblock = disk::decode_superblock(first.bytes()).value();
+    size_t found = 0;
+    for (size_t at = 0; at < all.size(); at += 4096)
+      found += store::open_log_page(all.bytes().subspan(at, 4096), superblock).ok() ? 1 : 0;
+    return found;
+  };
+  rig.await([&] { return log_pages_in_clear() > 0; });
+  cluster.stop_work();
+  REQUIRE_EQ(rig.set_key(keys_of_rescue().recovery_keys[0]), "");
+  REQUIRE_EQ(rig.post("SpEncryptionSet", R"({"all":true})"), "");
+  rig.await_all(&map::DiskEncryption::is_encrypted);
+  CHECK_GT(log_pages_in_clear(), 0);
+  rig.await([&] { return log_pages_in_clear() == 0; });
+  rig.await([&] { return node.server->server->journal(disk)->is_in_use(); });
+  rig.check_content();
 }
 
 TEST_CASE("disks are encrypted only with a recovery key and a secret, and not during a pause") {

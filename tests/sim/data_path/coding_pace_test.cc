@@ -62,6 +62,24 @@ TEST_CASE("coding: an object that is not worth a stripe uses up no stripe number
   CHECK_EQ(listed->stripes[0].stripe.number.sequence() >> stripe::number_set_bits, 1);
 }
 
+TEST_CASE("coding: an object with a trickle of writes is coded, and a busy one is not") {
+  CodingRig rig(CodingRig::coded(4));
+  rig.agree(map::SetCoding{rig.group, 2, 4000, map::coding_bytes_per_second});
+  rig.put(0, 0, 200), rig.put(1, 0, 200);
+  const auto plain = [&rig](uint32_t member) {
+    store::BlockSet blocks;
+    rig.store_of(member).add_present(rig.object(member), 0, limits::blocks_per_object, blocks);
+    return blocks.count();
+  };
+  for (uint32_t second = 0; second < 20; ++second) {
+    rig.put(0, second % 4, 1), rig.put(1, 0, 8);
+    rig.world.run_for(seconds(1));
+  }
+  CHECK_LE(plain(0), 4);
+  CHECK_EQ(plain(1), 200);
+  CHECK_EQ(rig.wrong(0, rig.image), "");
+}
+
 TEST_CASE("coding: objects keep their age while their servers restart one after the other") {
   CodingRig rig(CodingRig::coded(4));
   rig.agree(map::SetCoding{rig.group, 2, 20'000, map::coding_bytes_per_second});

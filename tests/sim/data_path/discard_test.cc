@@ -1,5 +1,6 @@
 // Discards of what holds nothing: they change nothing, and nothing comes back because of them.
-#include "rig.h"
+#include "cluster/wire/absent_messages.h"
+#include "layer_rig.h"
 
 namespace sp::sim {
 namespace {
@@ -32,6 +33,36 @@ TEST_CASE("discards of what was never written leave nothing, and others have roo
   CHECK_EQ(rig.content(5), 0);
   CHECK(rig.write(blocks - 1, 2).ok());
   CHECK_EQ(rig.content(blocks - 1), 2);
+}
+
+TEST_CASE("a large discard removes what a snapshot below the volume shows") {
+  LayerRig rig;
+  REQUIRE(rig.write(limits::blocks_per_object + 1, 7).ok());
+  rig.take(rig.source, "before");
+  discard(rig, 0, 4 * limits::blocks_per_object);
+  CHECK_EQ(rig.content(limits::blocks_per_object + 1), 0);
+}
+
+TEST_CASE("a primary that is cut off does not say that an object is absent") {
+  Rig rig(quiet());
+  REQUIRE(rig.write(0, 1).ok());
+  ServerProcess& former = rig.servers[0];
+  rig.control.set_reachable(former.id, false);
+  REQUIRE(rig.world.run_until(
+      [&] { return former.member->lease_until() < former.host->host().clock.now(); }, seconds(10)));
+  const map::Attachment& attached =
+      *rig.control.map().attachment(rig.clients[0].volume_id, rig.clients[0].id);
+  const wire::AskAbsent question{
+      rig.clients[0].volume_id, {rig.clients[0].id, attached.generation}, 0, 0, {1, 2}};
+  std::optional<wire::AbsentReply> reply;
+  rig.clients[0].servers->request(former.member->map().services.at(former.id), 0,
+                                  {wire::MessageType::ask_absent, 0, encode(question), {}},
+                                  [&reply](const auto& message) {
+                                    if (message.ok())
+                                      reply = wire::decode<wire::AbsentReply>(message->body);
+                                  });
+  REQUIRE(rig.world.run_until([&] { return reply.has_value(); }, seconds(1)));
+  CHECK_EQ(reply->others.size(), 2);
 }
 
 TEST_CASE("what a copy missed the discard of does not come back by one that finds nothing") {

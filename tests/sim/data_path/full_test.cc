@@ -184,18 +184,19 @@ TEST_CASE(
 
 TEST_CASE("a disk with as many objects as it may have is full, and nothing waits for it") {
   ClusterOptions options = quiet();
-  options.volume_bytes = uint64_t{8192} * limits::object_bytes;
+  options.volume_bytes = uint64_t{20'000} * limits::object_bytes;
+  options.disk_bytes = 100 << 20;
   FullRig rig(std::move(options));
   uint64_t object = 0;
   Status status;
-  while (status.ok() && object < 8192) {
+  while (status.ok() && object < 20'000) {
     status = rig.write(object * limits::blocks_per_object, 10 + object);
     if (status.ok()) ++object;
   }
   REQUIRE(!status.ok());
   CHECK_EQ(status.error().code(), Code::no_space);
-  CHECK_GT(object, 3000);
-  CHECK_LT(object, 4096);
+  CHECK_GT(object, 15'000);
+  CHECK_LT(object, 16'384);
   CHECK(rig.settled());
   CHECK_EQ(rig.sum(&serve::Counters::evictions), 0);
   REQUIRE(rig.write(limits::blocks_per_object, 5).ok());

@@ -215,9 +215,10 @@ TEST_CASE("a copy that was away while layers were merged holds what the others d
 }
 
 TEST_CASE("deleting snapshots frees a disk that has as many objects as it may have") {
-  constexpr uint64_t objects = 1000;
+  constexpr uint64_t objects = 4000;
   ClusterOptions options = quiet();
   options.volume_bytes = objects * limits::object_bytes;
+  options.disk_bytes = 100 << 20;
   MergeRig rig(std::move(options));
   // Each layer has another block of each object, so no layer covers anything.
   const auto block_of = [](uint64_t n) {

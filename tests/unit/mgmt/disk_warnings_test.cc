@@ -46,6 +46,17 @@ TEST_CASE("a slow disk that is needed, and one that has to be mended often, are 
   CHECK(text_of(bench, "DISK-ERRORS").find("250 blocks were damaged") != std::string::npos);
 }
 
+TEST_CASE("a disk whose journal has failed is named, with the reason") {
+  Bench bench;
+  wire::DiskNews& news = report_of(bench).report.news.disks[0];
+  news.journal.path = "/dev/nvme0n1p1";
+  CHECK_EQ(text_of(bench, "JOURNAL"), "");
+  news.journal.problem = "it answers nothing";
+  CHECK_EQ(text_of(bench, "JOURNAL"),
+           "disk 201 on node 2 works without its journal /dev/nvme0n1p1, so its writes are slow: "
+           "it answers nothing\n");
+}
+
 TEST_CASE("a disk that is out is being tested, not retired") {
   Bench bench;
   map::Disk& row = bench.member.row.disks.at(disk);

@@ -272,6 +272,30 @@ TEST_CASE_FIXTURE(RoomBench, "a move that would empty the trash is refused, or e
   }
 }
 
+TEST_CASE_FIXTURE(RoomBench,
+                  "the snapshot is refused after which writes could run out of objects") {
+  fill("a", "small", 10);  // 1000 objects on each of three disks, if it is written in full
+  const auto hold = [this](uint64_t objects) {
+    member.row.cluster.feature_level = 11;
+    for (auto& [id, disk] : member.row.disks) disk.capacity_bytes = 100 * mib;
+    for (auto& service : member.report_list) {
+      service.report.disks[0].objects_used = objects;
+      service.report.disks[0].objects_total = 10'000;
+    }
+  };
+  hold(6000);
+  CHECK_FALSE(mentions(call("GET", "SpStatus", ""), "full of objects"));
+  hold(8000);
+  CHECK(mentions(call("GET", "SpStatus", ""), "so snapshots will soon be refused"));
+  hold(8600);
+  CHECK(mentions(call("GET", "SpStatus", ""), "so snapshots are refused"));
+  const size_t proposed = member.commands.size();
+  CHECK(mentions(call("POST", "VolumeSnapshot/a", "{}"), "the snapshot was not taken"));
+  CHECK_EQ(member.commands.size(), proposed);
+  hold(8000);
+  CHECK_NE(snapshot("a", "last"), 0);
+}
+
 TEST_CASE("the forecast keeps the shares that balancing has chosen, as placement does") {
   const RoomBench bench;
   map::Map map = bench.member.row;

@@ -40,6 +40,7 @@ constexpr std::string_view kinds[] = {
     // Ours alone.
     "DiskState;state='up'|'down'|'failed'|'testing'|'retired';stateReason=str;timesOut=int;"
     "ioErrors=int;blocksRepaired=int;blocksLost=int;latencyUs=int;runsPerMib=int;"
+    "journal=str;journalBytes=int;journalUsedBytes=int;"
     "packing=bool;drive=Drive",
     "Drive;way='kernel'|'direct'|'memory'|'model'|'unknown';serial=str;"
     "health='ok'|'unknown'|'hot'|'worn'|'failing';wearPercent=null|int;celsius=null|int",

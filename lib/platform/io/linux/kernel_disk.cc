@@ -17,9 +17,11 @@
 #include <deque>
 #include <fstream>
 
+#include "platform/io/drive_name.h"
 #include "platform/io/linux/disk_threads.h"
 #include "platform/io/linux/file_lock.h"
 #include "platform/io/linux/memory_disk.h"
+#include "platform/io/timed_disk.h"
 
 namespace sp::io {
 
@@ -325,6 +327,12 @@ Result<std::unique_ptr<Disk>> KernelDiskOpener::open(const std::string& path,
   constexpr std::string_view memory_prefix = "memory:";
   if (path.starts_with(memory_prefix))
     return open_memory_disk(reactor_, path.substr(memory_prefix.size()), options);
+  if (const bool turns = path.starts_with(model_hard_disk_prefix);
+      turns || path.starts_with(model_flash_prefix)) {
+    SP_TRY(auto memory, open_memory_disk(reactor_, file_below(path), options));
+    return with_timing(std::move(memory), turns ? DriveModel::hard_disk : DriveModel::flash,
+                       reactor_, clock_);
+  }
   SP_TRY(OpenedFile file, open_locked(path, options));
   const int fd = file.fd.get();
   const bool direct = fcntl(fd, F_SETFL, O_DIRECT) == 0;

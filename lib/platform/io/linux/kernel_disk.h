@@ -12,11 +12,13 @@ namespace sp::io {
 
 class KernelDiskOpener final : public DiskOpener {
  public:
-  KernelDiskOpener(KernelReactor& reactor, Log& log) : reactor_(reactor), log_(log) {}
+  KernelDiskOpener(KernelReactor& reactor, const Clock& clock, Log& log)
+      : reactor_(reactor), clock_(clock), log_(log) {}
   Result<std::unique_ptr<Disk>> open(const std::string& path, const OpenOptions& options) override;
 
  private:
   KernelReactor& reactor_;
+  const Clock& clock_;
   Log& log_;
 };
 

@@ -125,7 +125,7 @@ struct RealHost::Parts {
         reactor(std::move(chosen.reactor)),
         reactor_setting(options.reactor),
         why_epoll(std::move(chosen.why_epoll)),
-        kernel_disks(*reactor, log),
+        kernel_disks(*reactor, clock, log),
         net(*reactor, log),
         disks(kernel_disks),
         host{clock, *reactor, random, disks, net, log},

@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "cluster/wire/absent_messages.h"
 #include "cluster/wire/beacon_messages.h"
 #include "cluster/wire/block_messages.h"
 #include "cluster/wire/check_messages.h"
@@ -151,6 +152,8 @@ inline void add_of_clients(std::vector<Sample>& to) {
   add(to, T::ask_permits, AskPermits{1, {2, 3}, 4});
   add(to, T::permits_reply, PermitsReply{1, {{{2, 3}, 4}}});
   add(to, T::copy_read, CopyRead{{{1, 2}, 3, {4, 5}, 6, 7, {8, 9}, false}, 10, 11});
+  add(to, T::ask_absent, AskAbsent{1, {2, 3}, 4, 7, {5, 6}});
+  add(to, T::absent_reply, AbsentReply{{6}});
 }
 
 inline void add_of_copies(std::vector<Sample>& to) {
@@ -254,6 +257,8 @@ inline void add_of_management(std::vector<Sample>& to) {
   add(to, T::retrim, Retrim{3});
   add(to, T::retrim_reply, RetrimReply{true, false});
   add(to, T::pack, Retrim{3});
+  add(to, T::set_journal, SetJournal{3, "/dev/flash"});
+  add(to, T::set_journal_reply, SetJournalReply{true, false, "why"});
   add(to, T::inspect_copy, InspectCopy{Inspection::blocks, {1, 2}, 3, 4, 5, {6, 7}});
   add(to, T::inspect_copy_reply,
       InspectCopyReply{true,

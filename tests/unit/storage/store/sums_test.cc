@@ -213,7 +213,7 @@ TEST_CASE("sums: they stay within their memory, and go to what is read") {
   constexpr uint64_t per_tib = uint64_t{500} << 20;  // of a disk of 7 MiB: 5 objects of one chunk
   SumsRig rig(per_tib);
   rig.store->keep_sums(rig.set, KeepSums::yes);
-  for (uint32_t index = 0; index < objects; index++) rig.put({9, index}, 0, 1);
+  for (uint32_t index = 0; index < objects; index++) rig.put({9, index}, 0, 60);
   rig.rest();
   const auto read_in_turn = [&rig](uint32_t first, uint32_t count, uint32_t reads) {
     uint32_t single = 0;
@@ -234,7 +234,7 @@ TEST_CASE("sums: other copies keep those of objects that are read, in a third of
   constexpr uint64_t per_tib = uint64_t{1500} << 20;
   SumsRig rig(per_tib);
   rig.store->keep_sums(rig.set, KeepSums::where_read);
-  for (uint32_t index = 0; index < 20; index++) rig.put({9, index}, 0, 1);
+  for (uint32_t index = 0; index < 20; index++) rig.put({9, index}, 0, 60);
   rig.rest();
   CHECK(rig.store->stats().sums_bytes == 0);
   CHECK_FALSE(rig.is_one_read({9, 0}, 0, 1));

@@ -79,6 +79,22 @@ TEST_CASE("a cluster that release 0.2.0 began keeps its one server and its one g
   CHECK(again->file.text() == old.text());
 }
 
+TEST_CASE("a drive for journals gets one part for each hard disk, also for disks in service") {
+  const std::string drives = flash_drive + "drive /b /b 2 hdd\ndrive /c /c 1 hdd\n";
+  const std::string facts = nodes_with(1, 1, drives + "journal /dev/nvme1n1\n");
+  const auto first = created(facts);
+  CHECK(says(first,
+             "journal 1 /dev/nvme1n1 102=/dev/nvme1n1p1 103=/dev/nvme1n1p2 104=/dev/nvme1n1p3"));
+  CHECK(first->file.config().nodes.at(1).journals.size() == 3);
+  CHECK(created(facts, first->file)->file.text() == first->file.text());
+  CHECK(says(created(nodes_with(1, 1, flash_drive + "journal /j\n")), "is for hard disks"));
+
+  ThreeNodes cluster;
+  const auto added = cluster.add(nodes_with(2, 2, "drive /a /a 1 hdd\njournal /j\n"));
+  CHECK(says(added, "journal 2 /j 201=/j\n"));
+  CHECK(added->file.config().nodes.at(2).journals == std::vector<std::string>{"/j"});
+}
+
 TEST_CASE("no rack gets the majority of the votes") {
   const std::string two =
       nodes_with(1, 3, flash_drive, "2 a") + nodes_with(4, 6, flash_drive, "2 b");
