@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # what peers.sh sets and uses
-# peer_systems.sh, sourced by peers.sh: how each peer is set up, and what is said of it.
+# peer_systems.sh, sourced by peers.sh and pgbench.sh: how each peer is set up, and what is said of it.
 # start_NAME puts its disks into $place, listens on loopback from $port on, and fills an image of
 # $size MiB. attach_NAME WAY CLIENT sets `generator`, and its options in `engine`.
 
@@ -17,6 +17,18 @@ declare -A traits=(
   [nbdkit]="serves one file from the page cache, without snapshots, checksums, encryption or flushes. Its load is fio."
 )
 
+# A session of its own: Ctrl-C reaches the load first, which would else wait for its servers.
+launch() { setsid "$@" >>"$work/log" 2>&1 </dev/null & daemons+=($!); }
+quietly() { timeout --foreground -k 5 600 "$@" >>"$work/log" 2>&1 </dev/null; }
+await() { # command...
+  local deadline=$((SECONDS + 60))
+  until "$@" >>"$work/log" 2>&1 </dev/null; do
+    [ "$SECONDS" -lt "$deadline" ] || { echo "waited in vain for: $*" >>"$work/log" && return 1; }
+    sleep 0.03
+  done
+}
+
+share_of_server() { echo $(($1 * 3 / servers)); } # MiB of one copy
 of_vitastor() { find -L "$VITASTOR" -type f -name "$1" -print -quit 2>/dev/null || true; } # name of a file
 
 peer_has() { # way

@@ -109,7 +109,6 @@ blocks_per_snapshot=$((blocks / 16))
 # The space for one copy. Vitastor allocates 128 KiB for a small write, so each layer becomes full.
 our_copy_mib=$((size * (snapshots > 0 ? 4 + snapshots / 8 : 2)))
 vitastor_copy_mib=$((size * (snapshots + 2)))
-share_of_server() { echo $(($1 * 3 / servers)); } # MiB of one copy
 our_disk_mib=$(($(share_of_server "$our_copy_mib") + size)) # with the volume that has a home
 [ "$our_disk_mib" -ge 256 ] || our_disk_mib=256
 
@@ -133,17 +132,6 @@ finish() {
 trap finish EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
-
-# A session of its own: Ctrl-C reaches the load first, which would else wait for its servers.
-launch() { setsid "$@" >>"$work/log" 2>&1 </dev/null & daemons+=($!); }
-quietly() { timeout --foreground -k 5 600 "$@" >>"$work/log" 2>&1 </dev/null; }
-await() { # command...
-  local deadline=$((SECONDS + 60))
-  until "$@" >>"$work/log" 2>&1 </dev/null; do
-    [ "$SECONDS" -lt "$deadline" ] || { echo "waited in vain for: $*" >>"$work/log" && return 1; }
-    sleep 0.03
-  done
-}
 
 on_ours() { # command...
   local name

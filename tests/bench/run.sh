@@ -28,6 +28,7 @@ parts=( # name, whether it needs root, command, title (none if the command print
   "index||index_costs|Memory and reads of a disk"
   "snapshots||snapshot_bench.sh|Snapshots"
   "patterns||patterns_bench.sh|Awkward patterns"
+  "media||media_bench.sh|Hard disks, and small writes beside large ones"
   "erasure||erasure.sh|Erasure coding"
   "scrub||scrub.sh|Scrubbing"
   "limits||limits_bench.sh|Limits and neighbours"
