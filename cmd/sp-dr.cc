@@ -36,12 +36,14 @@ int main(int argc, char** argv) {
                        "give --yes when it is meant, or --dry-run to see what it does");
         });
   };
+  const char* const all_help = "Also start the virtual machines that were off.";
   const auto from_points = [&](cli::Options& of) -> cli::Options& {
     return of
         .text("--point", "TIME", v.point,
               "Use the newest recovery points up to this time, such as 2026-12-22T00:15:00Z.")
         .flag("--partial", v.partial,
-              "Continue without the virtual machines that have no recovery point.")
+              "Continue without the virtual machines that have no recovery point, or do not start.")
+        .flag("--all", v.all, all_help)
         .flag("--gone", v.gone, "Also start virtual machines that the other site has deleted.")
         .check([&] { return dr::check_time(v.point); });
   };
@@ -80,9 +82,11 @@ int main(int argc, char** argv) {
       .text("--to", "SITE", v.to, "The destination site (default: the first site of the plan).")
       .duration("--wait", v.wait,
                 "At the destination site: how long to wait for the handover (default 0s).")
-      .flag("--partial", v.partial, "Continue although a virtual machine would stay behind.")
+      .flag("--partial", v.partial,
+            "Continue although a virtual machine would stay behind, or does not start.")
+      .flag("--all", v.all, all_help)
       .flag("--force", v.force,
-            "Continue although the other site lacks a tenant, its quota or the hook.")
+            "Continue although the other site lacks a tenant, its quota or a working hook.")
       .flag("--abort", v.abort,
             "Cancel an unfinished switch, and start the virtual machines here again.");
   of_plan("gate", "Succeed only if the virtual machines may start at this site.", dr::gate)

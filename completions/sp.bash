@@ -65,10 +65,10 @@ _sp_options() { # command, verb: its options, one a line
     "sp-dr remove") printf '%s\n' --dry-run --help --yes ;;
     "sp-dr check") printf '%s\n' --help ;;
     "sp-dr rpo") printf '%s\n' --help ;;
-    "sp-dr test") printf '%s\n' --dry-run --end --gone --help --keep --partial '--point=TIME' ;;
-    "sp-dr failover") printf '%s\n' --dry-run '--fenced=WHO' --gone --help --partial '--point=TIME' --yes ;;
+    "sp-dr test") printf '%s\n' --all --dry-run --end --gone --help --keep --partial '--point=TIME' ;;
+    "sp-dr failover") printf '%s\n' --all --dry-run '--fenced=WHO' --gone --help --partial '--point=TIME' --yes ;;
     "sp-dr rejoin") printf '%s\n' --dry-run --help --yes ;;
-    "sp-dr switch") printf '%s\n' --abort --dry-run --force --help --partial '--to=SITE' '--wait=DURATION' --yes ;;
+    "sp-dr switch") printf '%s\n' --abort --all --dry-run --force --help --partial '--to=SITE' '--wait=DURATION' --yes ;;
     "sp-dr gate") printf '%s\n' --alone --help ;;
     "sp-drive ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--smartctl=PATH' '--sysfs=PATH' '--timeout=DURATION' --version ;;
     "sp-drive list") printf '%s\n' --help ;;

@@ -8,7 +8,8 @@
 #                the same disks, in a network that leads nowhere.
 #   CLOUD.env    optional: shell code that exports the credentials for the client of the cloud.
 # The hook sets `cloud` and `label` first. It defines `look`, which sets `state` and `host` for the
-# virtual machine `vm`.
+# virtual machine `vm`, and `off_states`, a regular expression. Calls for several virtual machines
+# run at the same time.
 # shellcheck disable=SC2034,SC2154
 shopt -s inherit_errexit
 fail() {
@@ -25,7 +26,7 @@ lines_of() { tr -d '\r' <"$1" | awk 'NF && !/^#/'; }
 
 [[ $# -ge 3 && $2 =~ ^(real|test)$ ]] || usage
 action=$1 mode=$2 entity=$3
-volumes=("${@:4}")
+volumes=("${@:4}") was=${SP_DR_WAS:-}
 read -ra ids <<<"${SP_DR_IDS:-}"
 read -ra sources <<<"${SP_DR_SNAPSHOTS:-}"
 [[ $entity =~ ^$label=([0-9a-f][0-9a-f-]*)(\+.*)?$ ]] ||
@@ -51,6 +52,24 @@ fi
 is_here() { grep -qxF -- "$host" <<<"$hosts"; }
 # At random, so that the load spreads, and a repeated call tries another host.
 some_host() { shuf -n 1 <<<"$hosts"; }
+
+is_off() { [[ $state =~ ^($off_states)$ ]]; }
+# sp-dr counts the virtual machine as done.
+stay_off() { exit 90; }
+was_left_off() { [[ $was = off || $was = detached ]]; }
+
+check() { # the state of a virtual machine that runs
+  look
+  if is_off; then stay_off; fi
+  [ "$state" = "$1" ] && is_here
+}
+
+# A test starts the twins of those virtual machines that a failover would start.
+skip_twin_of_stopped() {
+  [ "$was" != on ] || return 0
+  vm=$original look
+  if is_off; then stay_off; fi
+}
 
 # The plan's hook-timeout ends the wait.
 wait_while() { # regular expression of states

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# vm-cloudstack.sh start|stop|check real|test cvm=UUID VOLUME...: a `vm` hook of sp-dr(8) for
+# vm-cloudstack.sh start|stop|check|ready real|test cvm=UUID VOLUME...: a `vm` hook of sp-dr(8) for
 #   CloudStack with the StorPool plugin. See cloud.sh.
 # vm-cloudstack.sh adopt real cvm=UUID: after 'sp-vcctl revert', gives CloudStack the paths of the
 #   restored volumes.
@@ -8,12 +8,13 @@
 # primary storage to this site, with its setting sp.enable.alternative.endpoint. A twin has the
 # device ids of the original on a primary storage of this site. Delete the volumes of these disks
 # once, with sp-volume.
+# sp-dr-hook: 2
 # shellcheck disable=SC1091,SC2034,SC2154 # what cloud.sh sets and reads
 set -euo pipefail
 cloud=cloudstack label=cvm
 . "$(dirname "$0")/cloud.sh"
 by_id=/dev/storpool-byid/
-changing='Starting|Stopping|Migrating'
+changing='Starting|Stopping|Migrating' off_states=Stopped
 
 # cmk prints its errors to standard output, and nothing for an empty list.
 api() {
@@ -93,14 +94,32 @@ set_paths() { # the lines of new_paths
   done <<<"$1"
 }
 
+check_ready() {
+  local disks host row
+  disks=$(disks_of "$vm")
+  [ -n "$disks" ] || fail "virtual machine $vm has no volume of the StorPool plugin"
+  for host in $hosts; do
+    row=$(api listHosts "id=$host")
+    jq -e '.host[0] | .state == "Up" and .resourcestate == "Enabled"' <<<"$row" >/dev/null ||
+      fail "the host $host is not up and enabled: correct $settings.hosts"
+  done
+}
+
 case $action in
+  ready) check_ready ;;
   adopt)
     paths=$(new_paths)
     set_paths "$paths"
     ;;
   start)
+    [ "$mode" = real ] || skip_twin_of_stopped
     paths=$(new_paths)
     look
+    # CloudStack also stops the virtual machines of a lost host, so its word alone is not enough.
+    if [ "$mode" = real ] && is_off && was_left_off; then
+      set_paths "$paths"
+      stay_off
+    fi
     # sp-dr has fenced the other site, but CloudStack still counts the virtual machine as running
     # there.
     if [[ $mode = real && $state != Stopped && -n $paths ]] && ! is_here; then
@@ -110,10 +129,7 @@ case $action in
     wait_while "$changing"
     [ "$state" = Running ] || api startVirtualMachine "id=$vm" "hostid=$(some_host)" >/dev/null
     ;;
-  check)
-    look
-    [ "$state" = Running ] && is_here
-    ;;
+  check) check Running ;;
   stop)
     disks=$(disks_of "$vm" | cut -d' ' -f3)
     volumes=("${ids[@]}")

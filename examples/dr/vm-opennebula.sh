@@ -1,15 +1,17 @@
 #!/usr/bin/env bash
-# vm-opennebula.sh start|stop|check real|test nvm=ID+nloc=CLOUD VOLUME...: a `vm` hook of sp-dr(8)
-#   for OpenNebula with addon-storpool. See cloud.sh.
-# It needs onevm, xmllint and the credentials of oneadmin (ONE_XMLRPC, ONE_AUTH). Set ONE_PX if the
+# vm-opennebula.sh start|stop|check|ready real|test nvm=ID+nloc=CLOUD VOLUME...: a `vm` hook of
+#   sp-dr(8) for OpenNebula with addon-storpool. See cloud.sh.
+# It needs onevm, onehost, xmllint and oneadmin's login (ONE_XMLRPC, ONE_AUTH). Set ONE_PX if the
 # add-on has another prefix than "one". Before the virtual machines start, set SP_API_HTTP_HOST,
 # SP_API_HTTP_PORT and SP_AUTH_TOKEN of their datastores to those of this site. A twin is
 # undeployed, and has the disk ids of the original in a datastore of this site. Delete the volumes
 # of these disks once, with sp-volume.
+# sp-dr-hook: 2
 # shellcheck disable=SC1091,SC2034,SC2154 # what cloud.sh sets and reads
 set -euo pipefail
 cloud=opennebula label=nvm
 . "$(dirname "$0")/cloud.sh"
+off_states='poweroff|suspended|undeployed'
 
 field() { xmllint --xpath "string($1)" - <<<"$xml"; }
 
@@ -20,6 +22,7 @@ look() {
   case $state in
     3/3) state=running ;;
     3/16) state=unknown ;;
+    5/*) state=suspended ;;
     8/*) state=poweroff ;;
     [1249]/*) state=undeployed ;; # also pending, held or stopped: it is on no host
     3/3[6-9] | 3/4[01246-9] | 3/50 | 3/61) state=failed ;;
@@ -48,6 +51,20 @@ disks_of() {
   done
 }
 
+check_disks() {
+  local disks
+  disks=$(disks_of "$vm" | cut -d' ' -f2)
+  has_our_volume "$disks" || fail "virtual machine $vm has none of the volumes ${volumes[*]}"
+}
+
+check_hosts() {
+  local xml host
+  for host in $hosts; do
+    xml=$(onehost show --xml "$host")
+    [[ $(field /HOST/STATE) = [12] ]] || fail "the host $host is not on: correct $settings.hosts"
+  done
+}
+
 give_disks_to_twin() {
   local name number disks twin_disks twin_disk
   disks=$(disks_of "$original")
@@ -66,15 +83,33 @@ give_disks_to_twin() {
 stop() { # options of onevm undeploy
   wait_while busy
   if [ "$state" = undeployed ] || ! is_here; then return 0; fi
-  onevm undeploy "$@" "$vm"
+  if [ "$state" = suspended ]; then
+    onevm stop "$vm" # undeploy does not take this state
+  else
+    onevm undeploy "$@" "$vm"
+  fi
   wait_while busy
   [ "$state" = undeployed ] || fail "virtual machine $vm is not undeployed: see 'onevm show $vm'"
 }
 
+# OpenNebula knows which virtual machines were turned off. It does not know whether a switch has
+# undeployed one.
+leave_if_off() {
+  [[ $mode = real && $was != on ]] || return 0
+  case $state in
+    undeployed) if was_left_off; then stay_off; fi ;;
+    poweroff | suspended)
+      is_here || echo "vm-opennebula.sh: $vm stays on $host in the state '$state'" >&2
+      stay_off
+      ;;
+  esac
+}
+
 start() {
   wait_while busy
+  leave_if_off
   if is_here; then
-    [ "$state" != poweroff ] || stop
+    [[ $state != poweroff && $state != suspended ]] || stop
   else
     # OpenNebula moves a virtual machine without its old host only after it has missed that host.
     wait_while 'running|busy'
@@ -94,19 +129,20 @@ start() {
 }
 
 case "$action $mode" in
+  "ready real")
+    check_disks
+    check_hosts
+    ;;
   "start real")
-    disks=$(disks_of "$vm" | cut -d' ' -f2)
-    has_our_volume "$disks" || fail "virtual machine $vm has none of the volumes ${volumes[*]}"
+    check_disks
     start
     ;;
   "start test")
+    skip_twin_of_stopped
     give_disks_to_twin
     start
     ;;
-  "check "*)
-    look
-    [ "$state" = running ] && is_here
-    ;;
+  "check "*) check running ;;
   "stop real")
     disks=$(disks_of "$vm" | cut -d' ' -f2)
     if has_our_volume "$disks"; then stop; fi

@@ -1,18 +1,20 @@
 #!/usr/bin/env bash
-# vm-proxmox.sh start|stop|check real|test ENTITY VOLUME...: a `vm` hook of sp-dr(8) for Proxmox VE. Put it into /etc/sp/dr/ on a Proxmox node. It needs jq.
+# vm-proxmox.sh start|stop|check|ready real|test ENTITY VOLUME...: a `vm` hook of sp-dr(8) for Proxmox VE. Put it into /etc/sp/dr/ on a Proxmox node. It needs jq.
 # vm-proxmox.sh adopt real pve-vm=ID: after 'sp-vcctl revert', writes the restored disks into the configuration of the virtual machine.
 # The virtual machine is defined at both sites, without "Start at boot". For tests define a second one, ID + 900000, with a bridge that leads nowhere.
 # With the storage plugin, both definitions are copies of the original: see sp-proxmox(7).
 # Without the plugin, volumes have names and the tag pve-vm=ID. The disks are /dev/storpool/VOLUME, and /dev/storpool/VOLUME-drtest for tests.
+# sp-dr-hook: 2
 set -euo pipefail
 shopt -s inherit_errexit nullglob
 fail() { echo "vm-proxmox.sh: $*" >&2; exit 1; }
-[[ $# -ge 3 && "$1 $2" =~ ^((start|stop|check)\ (real|test)|adopt\ real)$ ]] || { sed -n '2,3s/^# /usage: /p' "$0" >&2; exit 2; }
+[[ $# -ge 3 && "$1 $2" =~ ^((start|stop|check)\ (real|test)|(adopt|ready)\ real)$ ]] || { sed -n '2,3s/^# /usage: /p' "$0" >&2; exit 2; }
 action=$1 mode=$2 entity=$3
 shift 3
 volumes=("$@")
 read -ra ids <<<"${SP_DR_IDS:-$*}"
 read -ra sources <<<"${SP_DR_SNAPSHOTS:-}"
+[ "$action" != ready ] || ids=("${sources[@]}") # the volumes do not exist yet
 [[ $entity =~ ^(pve-vm|vmid)=([1-9][0-9]*)(\+pve-loc=.*)?$ ]] || fail "$entity has no id of Proxmox"
 id=${BASH_REMATCH[2]}
 [ "$mode" = real ] || id=$((id + 900000))
@@ -40,7 +42,7 @@ control() { # verb of qm, options...
   if [ -z "$file" ] || [ -e "$pve/qemu-server/$id.conf" ]; then
     qm "$1" "$id" "${@:2}"
   elif [ "$1" = status ]; then
-    pvesh get "$path/current" --output-format json | jq -er '"status: " + .status'
+    pvesh get "$path/current" --output-format json | jq -er '"status: " + (.qmpstatus // .status)'
   else
     pvesh create "$path/$1" "${@:2}"
   fi
@@ -57,7 +59,7 @@ read_disks() {
   local index row new first
   for index in "${!ids[@]}"; do
     new=${ids[index]#\~}
-    if [ "$mode" = real ]; then row=$(sp-volume show --json -- "${ids[index]}"); else row=$(sp-snap show --json "${sources[index]}"); fi
+    if [[ $mode = real && $action != ready ]]; then row=$(sp-volume show --json -- "${ids[index]}"); else row=$(sp-snap show --json "${sources[index]}"); fi
     first=$(jq -r '.[0] | select(.tags.virt == "pve") | if .tags."pve-disk" == "cloudinit" then "cloudinit" else .tags."vc-id" // .tags."vc-volume" // .globalId end' <<<"$row")
     name_by_id[$new]=${volumes[index]:-}
     # A plugin with the token of a tenant does not see test clones, so the hook attaches them.
@@ -123,6 +125,7 @@ adopt_disks() {
   [ -n "$file" ] || fail "this Proxmox cluster has no virtual machine $id: copy its configuration to $pve/qemu-server/$id.conf"
   [[ $mode = real || -e $pve/qemu-server/$id.conf ]] || fail "the virtual machine $id for tests must be on this node"
   replace_disks
+  [ "$action" != ready ] || return 0
   [[ ${#missing[@]} = 0 || $mode = real ]] || fail "the recovery point has no disk for ${missing[*]} of the virtual machine $id: correct $file"
   settings=$(printf %s "$settings")
   if [ "$(grep -v '^#' <<<"$settings")" != "$(grep -v '^#' "$file")" ]; then
@@ -144,6 +147,8 @@ power_off() {
   local status
   status=$(control status)
   [ "$status" != "status: stopped" ] || return 0
+  # A guest that is not running does not see the power button.
+  [[ $mode != real || ! $status =~ paused|suspended ]] || control resume
   if [ "$mode" = real ]; then control shutdown --timeout 300; else control stop; fi
   # With HA, these commands only file a request. The plan's hook-timeout ends the wait.
   while true; do
@@ -167,7 +172,7 @@ detach_everywhere() {
 if ! uses_plugin; then
   plain=("${volumes[@]}")
   [[ -z $file || -e $pve/qemu-server/$id.conf ]] || fail "the virtual machine $id is on another node, and its volumes are attached here"
-elif [[ $action = start || $action = adopt ]]; then
+elif [[ $action =~ start|adopt|ready ]]; then
   plain=()
   cluster=$(jq -r '.cluster.name // empty' "$pve/.members")
   if [ ${#ids[@]} = 0 ]; then
@@ -183,14 +188,19 @@ elif [[ $action = start || $action = adopt ]]; then
 fi
 
 case $action in
+  ready) control status >/dev/null ;;
   start)
     status=$(control status)
+    # Its volumes stay detached, which tells the next failover that it is off.
+    [[ $status = "status: running" || ! ${SP_DR_WAS:-} =~ ^(off|detached)$ ]] || exit 90
     [ ${#plain[@]} = 0 ] || sp-attach -- "${plain[@]}" # a name may begin with a dash
     [ "$status" = "status: running" ] || control start
     ;;
   check)
     if uses_plugin; then uses_volumes; fi
-    [ "$(control status)" = "status: running" ]
+    status=$(control status)
+    [ "$status" != "status: stopped" ] || exit 90
+    [ "$status" = "status: running" ]
     ;;
   stop)
     if uses_plugin; then

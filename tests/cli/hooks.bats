@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # The decisions of examples/dr/vm-*.sh and examples/tag-openstack.sh, without a cluster. tests/system/clouds_test.sh has their usual course.
 load helper
+bats_require_minimum_version 1.5.0
 
 setup() {
   cd "$BATS_TEST_TMPDIR" || return
@@ -14,14 +15,16 @@ case "${0##*/} $1" in
   "sp-volume show" | "sp-snap show") jq -s --arg id "${!#}" 'map(select("~" + .globalId == $id))' volumes ;;
   "sp-attach --list") echo '[]' ;;
   "qm status") echo "status: ${POWER:-stopped}" ;;
+  "virsh domstate") echo "$POWER" ;;
+  "virsh list") grep -q shutdown changes || echo web ;;
   *) echo "${0##*/} $*" >>changes ;;
 esac
 END
   chmod +x bin/any
-  for program in sp-volume sp-snap sp-attach qm; do ln -s any "bin/$program"; done
-  for program in openstack cmk; do ln -s "$SP_SOURCE/tests/system/cloud_clients.sh" "bin/$program"; done
+  for program in sp-volume sp-snap sp-attach qm virsh; do ln -s any "bin/$program"; done
+  for program in openstack curl cmk onevm onehost; do ln -s "$SP_SOURCE/tests/system/cloud_clients.sh" "bin/$program"; done
   cp "$SP_SOURCE"/examples/dr/*.sh .
-  for cloud in openstack cloudstack; do echo rome >$cloud.hosts; done
+  for cloud in openstack cloudstack opennebula; do echo rome >$cloud.hosts; done
   export PATH=$PWD/bin:$PATH PVE_DIR=$PWD CLOUD_DIR=$PWD DRIVERS=true
   touch volumes changes
 }
@@ -120,6 +123,64 @@ changed() { assert_equal "$(sort changes)" "$(printf '%s\n' "$@")"; }
   assert_failure
   assert_output --partial 'still has the volume ~r.b.x'
   assert_equal "$(cat c1)" 'off rome ~r.b.x'
+}
+
+@test "Proxmox: a virtual machine that was off gets its new disks, and stays off" {
+  disk r.b.a b.b.a rome
+  define 100 'scsi0: fast:vm-100-disk-0-sp-b.b.a.raw'
+  SP_DR_WAS=off run -90 ./vm-proxmox.sh start real pve-vm=100 '~r.b.a'
+  is_defined 100 '#sp-disk r.b.a was b.b.a' 'scsi0: fast:vm-100-disk-0-sp-r.b.a.raw'
+  changed
+}
+
+@test "Proxmox: ready finds a configuration that is missing or of other disks, and changes nothing" {
+  disk r.b.s b.b.a berlin
+  export SP_DR_SNAPSHOTS='~r.b.s'
+  run -1 ./vm-proxmox.sh ready real pve-vm=100 '~b.b.a'
+  assert_output --partial 'has no virtual machine 100'
+  define 100 'scsi0: fast:vm-100-disk-0-sp-b.b.x.raw'
+  run -1 ./vm-proxmox.sh ready real pve-vm=100 '~b.b.a'
+  assert_output --partial 'has none of the disks'
+  define 100 'scsi0: fast:vm-100-disk-0-sp-b.b.a.raw'
+  ./vm-proxmox.sh ready real pve-vm=100 '~b.b.a'
+  is_defined 100 'scsi0: fast:vm-100-disk-0-sp-b.b.a.raw'
+  changed
+}
+
+@test "libvirt: a paused guest is resumed, so that it sees the power button" {
+  POWER=paused ./vm-libvirt.sh stop real cvm=web a
+  changed 'sp-attach --detach -- a' 'virsh resume --domain web' 'virsh shutdown --domain web'
+}
+
+@test "OpenNebula: a virtual machine that was off at the lost site stays off, also in a test" {
+  command -v xmllint >/dev/null || skip "xmllint is not here"
+  echo 'halted berlin one-img-3-12-0' >12
+  echo '12 13' >opennebula.twins
+  for call in 'start real' 'check real' 'start test'; do
+    # shellcheck disable=SC2086 # two words
+    run -90 ./vm-opennebula.sh $call nvm=12 one-img-3-12-0
+  done
+  echo 'off berlin one-img-3-12-0' >12
+  SP_DR_WAS=off run -90 ./vm-opennebula.sh start real nvm=12 one-img-3-12-0
+  ./vm-opennebula.sh start real nvm=12 one-img-3-12-0
+  assert_equal "$(cat 12)" 'on rome one-img-3-12-0'
+  ./vm-opennebula.sh ready real nvm=12 one-img-3-12-0
+  echo down >>opennebula.hosts
+  run -1 ./vm-opennebula.sh ready real nvm=12 one-img-3-12-0
+  assert_output --partial 'the host down is not on'
+}
+
+@test "CloudStack: a stopped virtual machine starts, unless it was off before the site was lost" {
+  echo 'off berlin ~b.b.a' >c1
+  echo '{"globalId":"r.b.a","tags":{"cvm":"c1","uuid":"d-c1"}}' >volumes
+  SP_DR_WAS=detached run -90 ./vm-cloudstack.sh start real cvm=c1
+  assert_equal "$(cat c1)" 'off berlin ~r.b.a'
+  ./vm-cloudstack.sh start real cvm=c1
+  assert_equal "$(cat c1)" 'on rome ~r.b.a'
+  ./vm-cloudstack.sh ready real cvm=c1
+  echo down >>cloudstack.hosts
+  run -1 ./vm-cloudstack.sh ready real cvm=c1
+  assert_output --partial 'the host down is not up'
 }
 
 @test "tag-openstack.sh follows attachments, and keeps the tags of shelved, shared and unknown volumes" {

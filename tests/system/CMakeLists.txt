@@ -4,7 +4,7 @@ target_link_libraries(attach_tool PRIVATE sp_attach)
 
 # sp_system(NAME SCRIPT argument...): each has ports of its own, as several run at the same time; all below 28800, which the cluster of upgrade_test.sh has, and
 # so below 32768, where those of clients begin.
-set(port 3440)
+set(port 3100)
 function(sp_system name script)
   sp_require_files(sp_system ${CMAKE_CURRENT_SOURCE_DIR} ${script}.sh)
   set_property(DIRECTORY APPEND PROPERTY SP_SCRIPTS ${script}.sh)
@@ -40,6 +40,7 @@ add_library(die_at_change MODULE die_at_change.cc)
 sp_system(encryption encryption_test)
 sp_system(care care_test)
 sp_system(dr dr_test)
+sp_system(dr_machines dr_machines_test)
 sp_system(sites sites_test)
 add_executable(reserve_tool reserve_tool.cc)
 target_link_libraries(reserve_tool PRIVATE iscsi)

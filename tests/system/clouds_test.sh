@@ -78,7 +78,7 @@ for member in 0 1 2; do
 done
 join_member 1
 mkdir -p "$CLOUD_DIR" "$dir/clients" "$dir"/{berlin,rome}/nodes/{own,other}/qemu-server
-for client in qm pvesh openstack onevm cmk; do ln -s "$root/tests/system/cloud_clients.sh" "$dir/clients/$client"; done
+for client in qm pvesh openstack curl onevm onehost cmk; do ln -s "$root/tests/system/cloud_clients.sh" "$dir/clients/$client"; done
 for site in berlin rome; do
   ln -s nodes/own/qemu-server "$dir/$site/qemu-server"
   echo "{\"cluster\":{\"name\":\"$site\"}}" >"$dir/$site/.members"
@@ -165,9 +165,23 @@ for cloud in "${clouds[@]}"; do
   on 1 sp-dr rejoin "$cloud" --yes >/dev/null
   runs 2 away
   same "$(drive 0 list)" ""
+  refused 5 "has not been tried" on 2 sp-dr switch "$cloud" --to berlin --yes
+  refused 4 "there first" on 1 sp-dr switch "$cloud" --to berlin --yes
   on 2 sp-dr switch "$cloud" --to berlin --yes >/dev/null
   on 1 sp-dr switch "$cloud" --to berlin --yes >/dev/null
   runs 1 away
   same "$(drive 0 list | wc -l) $(drive 2 list | wc -l)" "1 0"
+done
+
+echo "== a virtual machine that is off moves, stays off, and can start at the other site"
+for cloud in "${clouds[@]}"; do
+  disk=$(drive 1 list)
+  SP_DR_IDS="~$(id_of 1 "$disk")" hook 1 stop "$(volume_of "$disk")"
+  refused 4 "there first" on 2 sp-dr switch "$cloud" --to rome --yes
+  on 1 sp-dr switch "$cloud" --to rome --yes >/dev/null
+  refused 0 "stays off" on 2 sp-dr switch "$cloud" --to rome --yes
+  same "$(cut -d' ' -f1 "$(record 2 "${original[$cloud]}")")" off
+  on 2 sp-dr switch "$cloud" --to rome --yes --all >/dev/null
+  runs 2 away
 done
 echo "clouds_test: passed"

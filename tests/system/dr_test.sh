@@ -213,17 +213,23 @@ for program in virsh qm ipmitool sp-attach; do ln -s any mock/$program; done
 cp "$root"/examples/dr/*.sh mock
 echo off >power
 for hook in libvirt:cvm=web proxmox:pve-vm=17; do
-  for step in 1:check 0:start 0:start 0:check 0:stop 0:stop 1:check; do
+  for step in 0:ready 90:check 0:start 0:start 0:check 0:stop 0:stop 90:check; do
     PATH=$dir/mock:$PATH expect "${step%:*}" "mock/vm-${hook%:*}.sh" "${step#*:}" real "${hook#*:}" a b
+  done
+  for was in off detached; do
+    SP_DR_WAS=$was PATH=$dir/mock:$PATH expect 90 "mock/vm-${hook%:*}.sh" start real "${hook#*:}" a b
   done
   [ ! -e attached ] || fail "$hook leaves volumes attached"
 done
 echo on >power
 printf 'bmc1\r\n' >mock/one.bmc
-printf 'bmc1\nbmc2\n' >mock/two.bmc
+printf 'bmc2\nbmc1\n' >mock/two.bmc
 PATH=$dir/mock:$PATH expect 0 mock/fence-ipmi.sh shop one
 same "$(cat power)" off "after the fence"
+echo on >power
 PATH=$dir/mock:$PATH expect 1 mock/fence-ipmi.sh shop two
+says "bmc2 may still be on"
+same "$(cat power)" off "beside a host that does not answer"
 
 expect 0 "$root/examples/fail-over.sh" "$dir" $((port + 200))
 echo "dr_test: ok"

@@ -15,6 +15,7 @@ constexpr std::string_view phase_names[] = {"standby", "making",   "starting",
                                             "running", "stopping", "leaving"};
 constexpr int64_t term_max = int64_t{1} << 40;
 constexpr size_t members_bytes_max = 512u << 10;  // beyond it a site does not tell them
+constexpr size_t detached_bytes_max = 128u << 10;
 
 Phase phase_of(const api::Value& value) {
   const auto at = std::ranges::find(phase_names, value.text_or_empty());
@@ -55,6 +56,20 @@ void put_member_volumes(api::Json& json, const MemberVolumes& volumes) {
   for (const auto& [key, member] : volumes) all.put(key, member);
   const std::string text = all.end_object().take();
   if (!volumes.empty() && text.size() <= members_bytes_max / 2) json.key("volumes").raw(text);
+}
+
+// A machine whose volumes are left out is started.
+void put_detached(api::Json& json, const std::set<std::string>& keys) {
+  if (keys.empty()) return;
+  json.key("detached").begin_array();
+  size_t bytes = 0;
+  for (const std::string& key : keys) {
+    if (!api::check_name(api::NameKind::tag, key).empty()) continue;
+    bytes += key.size() + 3;
+    if (bytes > detached_bytes_max) break;
+    json.text(key);
+  }
+  json.end_array();
 }
 
 MemberVolumes member_volumes_in(const api::Value& record) {
@@ -105,7 +120,8 @@ Result<Ledger> ledger_of(const care::Tags& pairs, const std::string& plan) {
                   .sum = heard["sum"].text_or_empty(),
                   .witnesses = set_of_texts(heard["witnesses"]),
                   .is_unconfirmed = heard["unconfirmed"].boolean_or_false(),
-                  .volumes = member_volumes_in(heard)};
+                  .volumes = member_volumes_in(heard),
+                  .detached = set_of_texts(heard["detached"])};
   if (!heard["members"].is_null()) ledger.heard.members = set_of_texts(heard["members"]);
   const auto& sites = ledger.plan.sites;
   if (std::ranges::count(sites, ledger.term.site) + std::ranges::count(sites, ledger.work.here) ==
@@ -139,13 +155,14 @@ std::pair<std::string, std::string> heard_pair(const Ledger& ledger) {
   json.put("phase", phase_text(heard.phase)).put("sum", heard.sum);
   if (heard.members) put_set(json, "members", *heard.members);
   put_member_volumes(json, heard.volumes);
+  put_detached(json, heard.detached);
   put_set(json, "witnesses", heard.witnesses);
   if (heard.is_unconfirmed) json.put_boolean("unconfirmed", true);
   return {"heard." + ledger.plan.name, json.end_object().take()};
 }
 
 void put_word(api::Json& json, const Ledger& ledger, const std::set<std::string>& members,
-              const MemberVolumes& volumes) {
+              const MemberVolumes& volumes, const std::set<std::string>& detached) {
   put_term(json.begin_object(), ledger.term).put("sum", ledger.plan.sum);
   json.key("workTerm").number(ledger.work.term).put("phase", phase_text(ledger.work.phase));
   const bool has_them = ledger.is_at(Phase::starting) || ledger.is_at(Phase::running) ||
@@ -153,6 +170,7 @@ void put_word(api::Json& json, const Ledger& ledger, const std::set<std::string>
   if (ledger.owns() && has_them && may_be_told(members)) {
     put_set(json, "members", members);
     put_member_volumes(json, volumes);
+    put_detached(json, detached);
   }
   json.end_object();
 }
@@ -164,17 +182,20 @@ void take_word(Ledger& ledger, const api::Value& word, std::set<std::string> wit
     ledger.term = told;
   const std::string sum = word["sum"].text_or_empty();
   const bool is_offered = ledger.owns() && ledger.work.term != ledger.term.number;
-  ledger.heard = {.at_term = ledger.term.number,
-                  .work_term = word["workTerm"].integer_or_zero(),
-                  .phase = phase_of(word["phase"]),
-                  .sum = sum.substr(0, 16),
-                  .members = is_offered ? std::move(ledger.heard.members) : std::nullopt,
-                  .witnesses = std::move(witnesses),
-                  .volumes = is_offered ? std::move(ledger.heard.volumes) : MemberVolumes()};
+  ledger.heard = {
+      .at_term = ledger.term.number,
+      .work_term = word["workTerm"].integer_or_zero(),
+      .phase = phase_of(word["phase"]),
+      .sum = sum.substr(0, 16),
+      .members = is_offered ? std::move(ledger.heard.members) : std::nullopt,
+      .witnesses = std::move(witnesses),
+      .volumes = is_offered ? std::move(ledger.heard.volumes) : MemberVolumes(),
+      .detached = is_offered ? std::move(ledger.heard.detached) : std::set<std::string>()};
   std::set<std::string> members = set_of_texts(word["members"]);
   if (!word["members"].is_null() && told.number == ledger.term.number && may_be_told(members)) {
     ledger.heard.members = std::move(members);
     ledger.heard.volumes = member_volumes_in(word);
+    ledger.heard.detached = set_of_texts(word["detached"]);
   }
 }
 

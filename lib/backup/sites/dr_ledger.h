@@ -56,6 +56,7 @@ struct Heard {
   // one.
   bool is_unconfirmed = false;
   MemberVolumes volumes{};
+  std::set<std::string> detached{};  // care::key_of() the volumes of members that do not run
 };
 
 struct Ledger {
@@ -81,7 +82,7 @@ std::pair<std::string, std::string> heard_pair(const Ledger& ledger);
 
 // What a site tells the other one of a plan. `members`: the entities of the plan that it has.
 void put_word(api::Json& json, const Ledger& ledger, const std::set<std::string>& members,
-              const MemberVolumes& volumes = {});
+              const MemberVolumes& volumes = {}, const std::set<std::string>& detached = {});
 // `word`: of the other site, which may say anything; null: it has no such plan.
 void take_word(Ledger& ledger, const api::Value& word, std::set<std::string> witnesses);
 // Of an answer to ServicesList.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <set>
 
 #include "api/fields.h"
@@ -15,6 +16,8 @@ namespace {
 
 constexpr size_t volumes_per_question = 1000;  // so that it fits into a frame
 constexpr size_t objections_max = 100;         // of each kind in an answer
+constexpr size_t trial_fault_bytes_max = 700;
+constexpr int64_t trial_valid_s = 3600;
 
 std::string machine_in_the_way(const care::Estate& estate, const Ledger& ledger,
                                const care::Point& point) {
@@ -84,6 +87,13 @@ constexpr std::pair<const char*, std::vector<std::string> Objections::*> objecti
     {"concerns", &Objections::concerns},
     {"remarks", &Objections::remarks}};
 
+std::string printable_objection(const api::Value& value) {
+  std::string text = value.text_or_empty();
+  std::ranges::replace_if(
+      text, [](char c) { return c < ' ' || c > '~'; }, '?');
+  return text;
+}
+
 Task<Result<Objections>> collect_objections(Caller& caller, std::vector<std::string> questions) {
   Objections heard;
   for (; !questions.empty(); questions.pop_back()) {
@@ -93,13 +103,10 @@ Task<Result<Objections>> collect_objections(Caller& caller, std::vector<std::str
       co_return Objections{
           .remarks = {"it cannot be asked for obstacles: run 'sp-dr check' there"}};
     if (!answer.ok()) co_return answer.error();
-    for (const auto& [key, list] : objection_kinds) {
-      for (const api::Value& value : (*answer)[key].elements()) {
-        std::string& text = (heard.*list).emplace_back(value.text_or_empty());
-        std::ranges::replace_if(
-            text, [](char c) { return c < ' ' || c > '~'; }, '?');
-      }
-    }
+    for (const auto& [key, list] : objection_kinds)
+      for (const api::Value& value : (*answer)[key].elements())
+        (heard.*list).push_back(printable_objection(value));
+    if (heard.untried_hook.empty()) heard.untried_hook = printable_objection((*answer)["untried"]);
   }
   co_return std::move(heard);
 }
@@ -141,18 +148,17 @@ void judge_needs(const map::Map& map, const api::Site& site, const api::Value& q
   }
 }
 
-// The hook may be on another computer than this session. Then it has worked before, or should be
-// tested.
-void judge_hook(Home& home, const Ledger& ledger, const care::Tags& pairs, Objections& found) {
-  if (ledger.plan.vm.empty() || !home.lacks_hook || !home.lacks_hook(ledger.plan.vm)) return;
-  const auto test = pairs.find("tested." + ledger.plan.name);
-  const auto record = api::parse_json(test == pairs.end() ? "" : test->second);
-  const bool has_worked =
-      (record.ok() && (*record)["passed"].boolean_or_false()) || ledger.term.number > 1;
-  (has_worked ? found.remarks : found.concerns)
-      .push_back(fmt::format(
-          "the node that answers lacks the hook {}; install it, or run 'sp-dr test' where it is",
-          ledger.plan.vm));
+api::Value stored_json(const care::Tags& pairs, const std::string& key) {
+  const auto at = pairs.find(key);
+  auto record = api::parse_json(at == pairs.end() ? "" : at->second);
+  return record.ok() ? std::move(record).value() : api::Value();
+}
+
+HookTrial trial_of(const Ledger& ledger, const care::Tags& pairs) {
+  const api::Value record = stored_json(pairs, trial_key(ledger.plan.name));
+  if (record["hook"].text_or_empty() != ledger.plan.vm) return {};
+  return {ledger.plan.vm, record["time"].integer_or_zero(), record["ran"].boolean_or_false(),
+          record["fault"].text_or_empty()};
 }
 
 // The hook would give the volumes to the cloud of this site.
@@ -184,9 +190,12 @@ Result<std::string> objections_json(Home& home, const api::Site& site, const api
   }
   found.obstacles = obstacles_to(estate, *ledger, pointers);
   judge_needs(map, site, question, found);
-  if (!question["owners"].is_null()) judge_hook(home, *ledger, pairs, found);
+  if (!question["owners"].is_null() && !ledger->plan.vm.empty())
+    judge_hook(*ledger, pairs, home.check_hook ? home.check_hook(ledger->plan.vm) : Status(),
+               home.now_s(), found);
   api::Json json;
   json.begin_object();
+  if (!found.untried_hook.empty()) json.put("untried", found.untried_hook);
   for (const auto& [key, list] : objection_kinds) {
     json.key(key).begin_array();
     for (size_t i = 0; i < std::min((found.*list).size(), objections_max); ++i)
@@ -197,6 +206,54 @@ Result<std::string> objections_json(Home& home, const api::Site& site, const api
 }
 
 }  // namespace
+
+std::string trial_key(const std::string& plan) { return "tried." + plan; }
+
+std::pair<std::string, std::string> trial_pair(const std::string& plan, const HookTrial& trial) {
+  std::string fault =
+      trial.fault.substr(0, std::min(trial.fault.find('\n'), trial_fault_bytes_max));
+  std::ranges::replace_if(
+      fault, [](char c) { return c < ' ' || c > '~'; }, '?');
+  api::Json json;
+  json.begin_object().put("hook", trial.hook).key("time").number(trial.time_s);
+  json.put_boolean("ran", trial.has_run).put("fault", fault);
+  return {trial_key(plan), json.end_object().take()};
+}
+
+void judge_hook(const Ledger& ledger, const care::Tags& pairs, const Status& file, int64_t now_s,
+                Objections& found) {
+  const std::string &plan = ledger.plan.name, &hook = ledger.plan.vm;
+  const HookTrial trial = trial_of(ledger, pairs);
+  const api::Value test = stored_json(pairs, "tested." + plan);
+  const int64_t tested_s = test["time"].integer_or_zero();
+  const bool has_passed_test = test["passed"].boolean_or_false();
+  if (!file.ok() && file.error().code() != Code::not_found) {
+    found.concerns.push_back(file.error().message());
+    return;
+  }
+  if (!trial.fault.empty()) {
+    found.concerns.push_back(
+        fmt::format("{}; repair that, and run 'sp-dr check {}' there", trial.fault, plan));
+    return;
+  }
+  // A test can also fail for a reason of its own, which a later success rules out.
+  const int64_t worked_s = std::max(trial.has_run ? trial.time_s : 0,
+                                    ledger.work.how == "switch" ? ledger.work.begun_s : 0);
+  if (tested_s != 0 && !has_passed_test)
+    (worked_s >= tested_s ? found.remarks : found.concerns)
+        .push_back(fmt::format("the last test has failed; run 'sp-dr test {}' there", plan));
+  const bool is_tried = trial.time_s != 0 && std::abs(now_s - trial.time_s) <= trial_valid_s;
+  if (!is_tried)
+    found.untried_hook = fmt::format(
+        "the hook {} has not been tried within the last hour; run 'sp-dr check {}' there", hook,
+        plan);
+  // The hook may be on another computer than this session. Then it has worked before.
+  if (!file.ok())
+    (is_tried || has_passed_test || ledger.term.number > 1 ? found.remarks : found.concerns)
+        .push_back(fmt::format(
+            "the node that answers lacks the hook {}; install it, or run 'sp-dr test' where it is",
+            hook));
+}
 
 std::string name_here(const Ledger& ledger, const care::Row& snapshot) {
   std::string name = care::volume_name_of(snapshot);

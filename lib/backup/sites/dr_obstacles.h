@@ -22,7 +22,22 @@ struct Objections {
   std::vector<std::string> obstacles;
   std::vector<std::string> concerns;  // an administrator may accept these
   std::vector<std::string> remarks;
+  std::string untried_hook{};  // what to do if the hook has had no recent trial; else empty
 };
+
+// How the last trial of the hook `vm` has ended at the site that stands by.
+struct HookTrial {
+  std::string hook;
+  int64_t time_s = 0;    // 0: there was none
+  bool has_run = false;  // with the action `ready`; otherwise only its file was checked
+  std::string fault{};   // empty: it has passed
+};
+std::string trial_key(const std::string& plan);  // in the bucket "dr"
+std::pair<std::string, std::string> trial_pair(const std::string& plan, const HookTrial& trial);
+// What the site that stands by says of its hook. `pairs`: of the bucket. `file`: what
+// check_hook_file() says on the computer that answers.
+void judge_hook(const Ledger& ledger, const care::Tags& pairs, const Status& file, int64_t now_s,
+                Objections& found);
 
 Task<Result<Objections>> ask_obstacles(Caller& caller, const std::string& plan,
                                        const std::vector<const care::Entity*>& machines);

@@ -14,6 +14,8 @@ namespace sp::sites {
 
 namespace {
 
+constexpr uint64_t hook_calls_max = 1000;
+
 bool is_tag_pair(std::string_view text) {
   const size_t equals = text.find('=');
   return equals != std::string_view::npos &&
@@ -79,6 +81,7 @@ DrPlan read_plan(const care::Section& section, care::Faults& faults) {
   plan.objective_s = keys.seconds("objective", 1).value_or(plan.objective_s);
   plan.test_every_s = keys.seconds("test-every", 1).value_or(0);
   plan.hook_timeout_s = keys.seconds("hook-timeout", 1).value_or(plan.hook_timeout_s);
+  plan.at_once = keys.number("at-once", 1, hook_calls_max);
   plan.fence = read_hook(keys, "fence");
   plan.vm = read_hook(keys, "vm");
   plan.prefix = keys.text("prefix").value_or("");

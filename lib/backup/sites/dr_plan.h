@@ -16,6 +16,7 @@ struct DrPlan {
   std::string name;
   std::array<std::string, 2> sites;  // the first is its home
   int64_t objective_s = 1800, test_every_s = 0, hook_timeout_s = 600;
+  std::optional<size_t> at_once;    // calls of the hook `vm`; nothing: the default
   std::string fence, vm;            // names of hooks; empty: none
   std::string prefix;               // of the names of volumes at the second site
   std::vector<std::string> groups;  // in the order in which they start

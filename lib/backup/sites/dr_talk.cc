@@ -2,8 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "api/fields.h"
 #include "backup/sites/dr_ledger.h"
+#include "backup/sites/dr_power.h"
 #include "backup/volumecare/requests.h"
 
 namespace sp::sites {
@@ -31,8 +34,22 @@ Task<Result<Book>> read_book(Home& home, std::string site) {
 struct PlanMembers {
   std::set<std::string> names;
   MemberVolumes volumes;
+  std::set<std::string> detached;
 };
 using Members = std::map<std::string, PlanMembers>;  // by plan
+
+// While a plan starts or stops its machines, their attachments say nothing of what is wanted.
+bool is_left_off(const map::Map& map, const Ledger& ledger, const care::Entity& entity) {
+  if (ledger.work.phase != Phase::running) {
+    const Was was = was_of_volumes(entity.volumes);
+    return was == Was::off || was == Was::detached;
+  }
+  return std::ranges::none_of(entity.volumes, [&](const care::Row& volume) {
+    const auto id = static_cast<VolumeId>(volume.serial);
+    const auto first = map.attachments.lower_bound({id, 0});
+    return first != map.attachments.end() && first->first.first == id;
+  });
+}
 
 Task<Result<Members>> find_members(Home& home, std::vector<Ledger> ledgers) {
   SP_AWAIT(care::Config config, home.read_policies());
@@ -43,6 +60,9 @@ Task<Result<Members>> find_members(Home& home, std::vector<Ledger> ledgers) {
     for (const auto& [name, entity] : estate.entities) {
       if (!group_of(ledger.plan, name, entity.volumes)) continue;
       of_plan.names.insert(name);
+      if (is_left_off(home.map(), ledger, entity))
+        for (const care::Row& volume : entity.volumes)
+          of_plan.detached.emplace(care::key_of(volume));
       if (!care::is_machine(name) || (care::is_unique_label(name) && name == entity.identity.label))
         continue;
       for (const care::Row& volume : entity.volumes)
@@ -55,9 +75,10 @@ Task<Result<Members>> find_members(Home& home, std::vector<Ledger> ledgers) {
 std::string words_in(const Book& book, const Members& members) {
   api::Json json;
   json.begin_object().put("verb", "terms").key("plans").begin_object();
-  for (const Ledger& ledger : book.ledgers)
-    put_word(json.key(ledger.plan.name), ledger, members.at(ledger.plan.name).names,
-             members.at(ledger.plan.name).volumes);
+  for (const Ledger& ledger : book.ledgers) {
+    const PlanMembers& of_plan = members.at(ledger.plan.name);
+    put_word(json.key(ledger.plan.name), ledger, of_plan.names, of_plan.volumes, of_plan.detached);
+  }
   return json.end_object().end_object().take();
 }
 

@@ -75,8 +75,8 @@ class Home {
   // Those from `site` that say they are of the same point as what has these tags.
   std::vector<const map::Volume*> companions(const Pairs& tags, const std::string& site);
 
-  // Whether this computer surely has no such hook of sp-dr(8); may be null.
-  std::function<bool(const std::string&)> lacks_hook;
+  // check_hook_file() for a hook of sp-dr(8) on this computer, by its name; may be null.
+  std::function<Status(const std::string&)> check_hook;
 
  protected:
   // Code::timed_out, which names `what`, when it does not come to hold.

@@ -10,6 +10,7 @@
 #include "backup/volumecare/restore.h"
 #include "backup/volumecare/sections.h"
 #include "backup/volumecare/times.h"
+#include "tools/dr/machines.h"
 #include "tools/dr/verbs.h"
 
 namespace sp::dr {
@@ -51,11 +52,14 @@ std::set<std::string_view> made_already(const care::Estate& estate, const Ledger
 Status make_volumes(Site& site, keeper::Restorer& restorer, const Member& member,
                     const std::set<std::string_view>& made) {
   const Ledger& ledger = site.ledger();
+  const Was was = sites::was_of_point(*member.point, ledger);
   for (const care::Row& snapshot : member.point->snapshots) {
     if (made.contains(snapshot.tag(care::tag::volume))) continue;
     care::Tags tags = care::volume_tags_of(snapshot);
     tags[care::tag::plan] = tags[care::tag::moving] = ledger.plan.name;
     tags[care::tag::term] = std::to_string(ledger.term.number);
+    tags.erase(sites::last_was_tag);
+    if (was != Was::unknown) tags[sites::was_tag] = was_text(was);
     if (tags.contains(care::tag::cloud))
       tags.try_emplace(care::tag::home_cloud, snapshot.tag(care::tag::cloud));
     SP_CHECK(restorer.create(snapshot, name_here(ledger, snapshot), tags).take());
@@ -117,6 +121,18 @@ void protect(Site& site, const keeper::View& view, const Members& members) {
       warn(fmt::format("the first point of {}: {}", member.entity, taken.error().message()));
     }
   }
+}
+
+Status start_arrived(Site& site, const Values& v) {
+  SP_TRY(const keeper::View view, site.cluster().look());
+  const Members members = arrived(site, view.estate);
+  SP_CHECK(site.mark(members, false));
+  const Status started = start_machines(site, machines_of(site, view.estate.config, members),
+                                        {.also_off = v.all, .past_failures = v.partial});
+  if (started.ok()) return {};
+  return Error(started.error().code(),
+               fmt::format("{}\nthe volumes are here: mend that, then give the same command again",
+                           started.error().message()));
 }
 
 Status report(Site& site, const Values& v) {
@@ -242,21 +258,18 @@ Status come_up(Site& site, const Values& v) {
   }
   if (site.ledger().is_at(Phase::making)) SP_CHECK(make_all(site, v));
   if (site.ledger().is_at(Phase::starting)) {
-    SP_TRY(const keeper::View view, site.cluster().look());
-    const Members members = arrived(site, view.estate);
-    SP_CHECK(site.mark(members, false));
-    if (Status started = site.start(site.machines_of(view.estate.config, members), "real");
-        !started.ok())
-      return Error(
-          started.error().code(),
-          fmt::format("{}\nthe volumes are here: mend that, then give the same command again",
-                      started.error().message()));
+    SP_CHECK(start_arrived(site, v));
     sites::Work work = site.ledger().work;
     work.phase = Phase::running;
     work.ended_s = site.now_s();
     SP_CHECK(site.write_step(work));
     SP_TRY(const keeper::View later, site.cluster().look());
-    protect(site, later, arrived(site, later.estate));
+    const Members members = arrived(site, later.estate);
+    protect(site, later, members);
+    for (const Member& member : members)
+      SP_CHECK(site.tag_volumes(*member.alive, sites::was_tag, ""));
+  } else if (v.all && !v.dry_run) {
+    SP_CHECK(start_arrived(site, v));
   }
   return report(site, v);
 }

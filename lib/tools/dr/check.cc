@@ -6,6 +6,8 @@
 #include "backup/volumecare/restore.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/units.h"
+#include "tools/dr/hook_trial.h"
+#include "tools/dr/other_plans.h"
 #include "tools/dr/readiness.h"
 #include "tools/dr/verbs.h"
 
@@ -50,6 +52,14 @@ void check_peer(Site& site, Checks& checks) {
              state == "running" || state == "standby" ? Status() : Error(Code::failed, text), text);
 }
 
+// A computer without the hook says nothing of the computer that has it.
+void check_trial(Site& site, Checks& checks) {
+  const Ledger& ledger = site.ledger();
+  if (ledger.work.phase != Phase::standby || !site.check_hook(ledger.plan.vm).ok()) return;
+  const Status tried = try_hook(site, true);
+  if (has_ready_action(site)) checks.add("ready", tried, "the hook could start each machine here");
+}
+
 Status check_room(Site& site, const Members& members, Checks& checks) {
   SP_TRY(const api::Value templates, site.cluster().get("VolumeTemplatesStatus"));
   std::map<std::string, uint64_t> sizes;
@@ -65,19 +75,6 @@ Status check_room(Site& site, const Members& members, Checks& checks) {
     free < size->second ? checks.remark("room", text) : checks.add("room", Status(), text);
   }
   return {};
-}
-
-// Two plans could bring one machine up at two sites.
-void check_others(Site& site, const Members& members, Checks& checks) {
-  std::vector<std::string> problems;
-  for (const std::string& name : sites::plans_in(site.bucket().pairs)) {
-    const auto other = sites::ledger_of(site.bucket().pairs, name);
-    if (name == site.name() || !other.ok() || !runs_here(*other)) continue;
-    for (const Member& member : members)
-      if (group_of(other->plan, member.entity, member.alive->volumes))
-        problems.push_back(fmt::format("{} is in plan {} as well", member.entity, name));
-  }
-  checks.add("plans", problems, "no machine is in another one");
 }
 
 // The site that runs the plan asks as a switch would.
@@ -124,6 +121,7 @@ Status check(vcctl::Cluster& cluster, const Values& v) {
     else
       checks.add(key, site.check_hook(hook), hook + " can be run");
   }
+  check_trial(site, checks);
   SP_TRY(const keeper::View view, cluster.look());
   checks.add("points", point_problems(view.estate, ledger, view.now.host_s),
              fmt::format("{} within {}", covers_of(view.estate, ledger).size(),
@@ -135,11 +133,16 @@ Status check(vcctl::Cluster& cluster, const Values& v) {
   if (const auto unclear = ambiguities(ledger, members); !unclear.empty())
     checks.add("machines", unclear, "");
   if (runs_here(ledger)) {
-    check_others(site, members, checks);
+    // Two plans could bring one machine up at two sites.
+    checks.add("plans", shared_members(site.bucket().pairs, ledger, members, false),
+               "no machine is in another one");
     if (peer_stands_by) remark_objections(site, members, checks);
   } else {
     remark_owners(site, view.estate, members, checks);
     checks.add("names", obstacles(view.estate, ledger, members), "they are free");
+    for (const std::string& text :
+         clashes_to_come(view.estate, site.bucket().pairs, ledger, members))
+      checks.remark("plans", text);
     SP_CHECK(check_room(site, members, checks));
     check_test(site, checks);
   }

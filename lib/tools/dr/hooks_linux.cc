@@ -1,5 +1,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -8,8 +10,10 @@
 #include <csignal>
 #include <cstring>
 #include <filesystem>
+#include <optional>
 #include <thread>
 
+#include "backup/sites/dr_hook_file.h"
 #include "platform/os/program_linux.h"
 #include "tools/dr/hooks.h"
 
@@ -17,41 +21,103 @@ namespace sp::dr {
 
 namespace {
 
-Result<pid_t> spawn_hook(const Hook& hook) {
-  os::Program program{
-      .path = hook.path,
-      .words = {hook.path},
-      .environment = hook.environment,
-      .descriptors = {{STDIN_FILENO, os::Program::null_device}, {STDOUT_FILENO, STDERR_FILENO}},
-      .group = os::Program::Group::own,
-      .default_signals = {SIGPIPE}};
-  for (const std::string& argument : hook.arguments) program.words.push_back(argument);
-  pid_t child = 0;
-  const int number = os::start_program(program, child);
-  if (number == 0) return child;
-  return Error(Code::failed, fmt::format("cannot be run: {}", std::strerror(number)));
+using HookClock = std::chrono::steady_clock;
+
+Error error_of_call(const Hook& hook, const Error& error) {
+  const size_t shown = std::min<size_t>(hook.arguments.size(), 3);
+  return {error.code(),
+          fmt::format("'{} {}' {}", hook.path,
+                      fmt::join(hook.arguments.data(), hook.arguments.data() + shown, " "),
+                      error.message())};
 }
 
-Status wait_for_hook(pid_t child, io::Duration timeout, const std::function<Status()>& meanwhile) {
-  using namespace std::chrono_literals;
-  const auto deadline = std::chrono::steady_clock::now() + timeout;
-  int status = 0;
-  for (auto pause = 1ms;; pause = std::min(pause + 1ms, 100ms)) {
-    const pid_t ended = waitpid(child, &status, WNOHANG);
-    if (ended == child) break;
-    if (ended < 0) return Error(Code::failed, fmt::format("was lost: {}", std::strerror(errno)));
-    Status goes_on = meanwhile();
-    if (goes_on.ok() && std::chrono::steady_clock::now() >= deadline)
-      goes_on = Error(Code::timed_out, "took longer than the plan's hook-timeout, and was killed");
-    if (!goes_on.ok()) {
-      kill(-child, SIGKILL);
-      waitpid(child, &status, 0);
-      return goes_on;
-    }
-    std::this_thread::sleep_for(pause);
+// The calls that run. Those that are left at the end are killed.
+class HookPool {
+ public:
+  explicit HookPool(const HookRules& rules)
+      : rules_(rules), cache_(memfd_create("sp-dr-cache", MFD_CLOEXEC)) {
+    if (cache_ >= 0) fchmod(cache_, S_IRUSR | S_IWUSR);
   }
-  return os::program_outcome(status);
-}
+  HookPool(const HookPool&) = delete;
+  HookPool& operator=(const HookPool&) = delete;
+  ~HookPool() {
+    for (const Running& call : running_) kill_call(call);
+    if (cache_ >= 0) close(cache_);
+  }
+
+  Result<std::vector<HookEnd>> run(const std::vector<Hook>& calls) {
+    using namespace std::chrono_literals;
+    std::vector<HookEnd> ends(calls.size());
+    size_t next = 0;
+    for (auto pause = 1ms;; pause = std::min(pause + 1ms, 50ms)) {
+      for (; next < calls.size() && running_.size() < rules_.at_once; ++next)
+        ends[next].status = spawn(calls[next], next);
+      if (running_.empty()) break;
+      SP_CHECK(rules_.meanwhile());
+      std::this_thread::sleep_for(pause);
+      const size_t ended = std::erase_if(running_, [&](const Running& call) {
+        std::optional<HookEnd> end = end_of(call);
+        if (end) ends[call.index] = std::move(*end);
+        return end.has_value();
+      });
+      if (ended > 0) pause = 0ms;
+    }
+    for (size_t index = 0; index < calls.size(); ++index)
+      if (Status& status = ends[index].status; !status.ok())
+        status = error_of_call(calls[index], status.error());
+    return ends;
+  }
+
+ private:
+  struct Running {
+    size_t index = 0;
+    pid_t pid = 0;
+    HookClock::time_point begun;
+  };
+
+  static void kill_call(const Running& call) {
+    kill(-call.pid, SIGKILL);
+    waitpid(call.pid, nullptr, 0);
+  }
+
+  Status spawn(const Hook& hook, size_t index) {
+    os::Program program{
+        .path = hook.path,
+        .words = {hook.path},
+        .environment = hook.environment,
+        .descriptors = {{STDIN_FILENO, os::Program::null_device}, {STDOUT_FILENO, STDERR_FILENO}},
+        .group = os::Program::Group::own,
+        .default_signals = {SIGPIPE}};
+    program.words.insert(program.words.end(), hook.arguments.begin(), hook.arguments.end());
+    program.environment.push_back(
+        cache_ < 0 ? "SP_DR_CACHE=" : fmt::format("SP_DR_CACHE=/proc/{}/fd/{}", getpid(), cache_));
+    pid_t child = 0;
+    if (const int number = os::start_program(program, child); number != 0)
+      return Error(Code::failed, fmt::format("cannot be run: {}", std::strerror(number)));
+    running_.push_back({index, child, HookClock::now()});
+    return {};
+  }
+
+  std::optional<HookEnd> end_of(const Running& call) {
+    int status = 0;
+    const pid_t ended = waitpid(call.pid, &status, WNOHANG);
+    if (ended < 0)
+      return HookEnd{Error(Code::failed, fmt::format("was lost: {}", std::strerror(errno)))};
+    if (ended == call.pid) {
+      last_end_ = HookClock::now();
+      return HookEnd{os::program_outcome(status), WIFEXITED(status) ? WEXITSTATUS(status) : -1};
+    }
+    if (HookClock::now() - std::max(call.begun, last_end_) < rules_.timeout) return std::nullopt;
+    kill_call(call);
+    return HookEnd{
+        Error(Code::timed_out, "took longer than the plan's hook-timeout, and was killed")};
+  }
+
+  const HookRules& rules_;
+  int cache_;  // in memory, because hooks keep credentials in it
+  std::vector<Running> running_;
+  HookClock::time_point last_end_;
+};
 
 }  // namespace
 
@@ -60,20 +126,25 @@ std::string hook_path(const std::string& config_path, const std::string& name) {
 }
 
 Status check_hook(const std::string& path) {
-  std::error_code ignored;
-  if (access(path.c_str(), X_OK) == 0 && std::filesystem::is_regular_file(path, ignored)) return {};
+  if (const Status file = sites::check_hook_file(path); !file.ok())
+    return Error(Code::not_found, file.error().message());
+  if (access(path.c_str(), X_OK) == 0) return {};
   return Error(Code::not_found, fmt::format("the hook {} is not there, or cannot be run", path));
 }
 
-Status run_hook(const Hook& hook, const std::function<Status()>& meanwhile) {
-  const auto child = spawn_hook(hook);
-  Status status = child.ok() ? wait_for_hook(*child, hook.timeout, meanwhile) : child.error();
-  if (status.ok()) return {};
-  const size_t shown = std::min<size_t>(hook.arguments.size(), 3);
-  return Error(status.error().code(),
-               fmt::format("'{} {}' {}", hook.path,
-                           fmt::join(hook.arguments.data(), hook.arguments.data() + shown, " "),
-                           status.error().message()));
+Result<std::vector<HookEnd>> run_hooks(const std::vector<Hook>& calls, const HookRules& rules) {
+  HookPool pool(rules);
+  SP_TRY(std::vector<HookEnd> ends, pool.run(calls));
+  if (!rules.repeats_alone || std::min(rules.at_once, calls.size()) < 2) return ends;
+  HookClock::duration wasted{};
+  for (size_t index = 0; index < calls.size() && wasted < rules.timeout; ++index) {
+    if (ends[index].exit_code <= 0) continue;
+    const HookClock::time_point begun = HookClock::now();
+    SP_TRY(std::vector<HookEnd> again, pool.run({calls[index]}));
+    ends[index] = std::move(again[0]);
+    if (!ends[index].status.ok()) wasted += HookClock::now() - begun;
+  }
+  return ends;
 }
 
 }  // namespace sp::dr

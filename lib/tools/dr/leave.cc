@@ -11,7 +11,10 @@
 #include "backup/volumecare/times.h"
 #include "platform/base/planted.h"
 #include "platform/base/units.h"
+#include "tools/dr/hook_trial.h"
+#include "tools/dr/machines.h"
 #include "tools/dr/other_members.h"
+#include "tools/dr/other_plans.h"
 #include "tools/dr/verbs.h"
 #include "tools/replicate/verbs.h"
 
@@ -145,7 +148,7 @@ Status rejoin_now(Site& site, const Values& v) {
     if (ledger.work.phase != Phase::leaving)
       SP_CHECK(site.write_step(
           {ledger.work.here, ledger.work.term, Phase::leaving, "rejoin", "", site.now_s()}));
-    SP_CHECK(site.stop(site.machines_of(view.estate.config, all), "real"));
+    SP_CHECK(stop_machines(site, machines_of(site, view.estate.config, all), "real", true));
     SP_CHECK(let_go(site, view.estate, members));
   }
   print_state(site, v,
@@ -202,6 +205,11 @@ Status check_departure(Site& site, const keeper::View& view, const Members& memb
   if (members.empty()) return Error(Code::not_found, "the plan has no machine here");
   if (const auto unclear = ambiguities(ledger, members); !unclear.empty())
     return refusal(unclear, "nothing was handed over");
+  if (const auto shared = shared_members(site.bucket().pairs, ledger, members, true);
+      !shared.empty())
+    return refusal(shared,
+                   "nothing was handed over: that plan has brought it here, so let this plan "
+                   "select only its own machines, at both sites");
   for (const Member& member : members) {
     const care::Policy* const policy = view.estate.config.find(member.alive->policy);
     if (policy == nullptr || std::ranges::count(policy->remotes, ledger.peer()) == 0 ||
@@ -227,6 +235,9 @@ Result<std::vector<std::string>> check_destination(Site& site, const Members& me
   if (!heard.ok() && v.dry_run)
     return std::vector{"the other site was not asked: " + heard.error().message()};
   if (!heard.ok()) return heard.error();
+  // Once the machines are stopped, only a trial that has failed is a reason to go back.
+  if (!heard->untried_hook.empty() && !site.ledger().is_at(Phase::stopping))
+    (has_ready_action(site) ? heard->concerns : heard->remarks).push_back(heard->untried_hook);
   const bool may_be_forced = heard->obstacles.empty();
   std::ranges::copy(heard->concerns,
                     std::back_inserter(v.force ? heard->remarks : heard->obstacles));
@@ -243,8 +254,9 @@ Result<bool> send_fresh(Site& site, const std::string& mark, uint64_t& bytes) {
   for (const Member& member : live_members(view.estate, site.ledger())) {
     if (!mark.empty() && !is_marked(site, member))
       return Error(Code::transient, member.entity + " has come into the plan meanwhile");
-    SP_TRY(const care::Take take,
-           site.cluster().take_now(view, *member.alive, {{care::tag::last, mark}}));
+    const care::Tags last =
+        sites::tags_of_last_point(mark, sites::was_of_volumes(member.alive->volumes));
+    SP_TRY(const care::Take take, site.cluster().take_now(view, *member.alive, last));
     options.entities.push_back(member.entity);
     awaited.emplace(member.entity, take.slot);
   }
@@ -268,18 +280,31 @@ Status check_still_ours(const Site& site) {
                                           site.ledger().peer(), site.name()));
 }
 
+// Before the switch stops a machine. Afterwards each one is off.
+Status note_power(Site& site) {
+  SP_TRY(const keeper::View view, site.cluster().look());
+  const Members members = live_members(view.estate, site.ledger());
+  SP_TRY(const std::vector<Was> power,
+         ask_power(site, machines_of(site, view.estate.config, members)));
+  for (size_t index = 0; index < members.size(); ++index)
+    SP_CHECK(site.tag_volumes(*members[index].alive, sites::was_tag, was_text(power[index])));
+  return {};
+}
+
 // Stops the machines, sends their last points, and writes the term that gives them away.
 Status hand_over(Site& site, const Values& v, uint64_t& bytes) {
   sites::Work work = site.ledger().work;
   if (work.phase != Phase::stopping) {
     SP_CHECK(send_fresh(site, "", bytes));  // most of it goes while the machines run
     SP_CHECK(check_still_ours(site));
+    // A machine that has yet to start is not off on purpose, and still has its tag.
+    if (work.phase == Phase::running) SP_CHECK(note_power(site));
     work = {work.here, work.term, Phase::stopping, "switch", "", site.now_s()};
     SP_CHECK(site.write_step(work));
   }
   SP_TRY(const keeper::View view, site.cluster().look());
   const Members members = live_members(view.estate, site.ledger());
-  SP_CHECK(site.stop(site.machines_of(view.estate.config, members), "real"));
+  SP_CHECK(stop_machines(site, machines_of(site, view.estate.config, members), "real", false));
   SP_CHECK(site.mark(members, true));
   for (int tries = 0; tries < last_points_tries_max; ++tries) {
     // Each try has its own points: who knows what was written since an earlier one.
@@ -360,10 +385,27 @@ Status abort_switch(Site& site, const Values& v) {
                                : ""));
 }
 
+// The other site asks for the result before it stops anything.
+Status prepare_arrival(Site& site, const Values& v) {
+  const Status tried = try_hook(site, !v.dry_run);
+  if (tried.ok()) return {};
+  if (!v.force)
+    return Error(tried.error().code(),
+                 tried.error().message() +
+                     "\nthe machines could not start here: repair that, or give --force");
+  warn(tried.error().message());
+  return {};
+}
+
 Status await_offer(Site& site, const Values& v) {
   // The other site tells when it hands over; asking is for when that was lost.
   if (!site.ledger().owns() && !v.dry_run)
     if (const Status asked = site.call_peer(); !asked.ok()) warn(asked.error().message());
+  if (!site.ledger().owns() && site.ledger().work.phase == Phase::standby) {
+    // The plan may have been handed over during the trial. Then nothing is gained by waiting.
+    Status prepared = prepare_arrival(site, v);
+    if (!prepared.ok() && !site.ledger().owns()) return prepared;
+  }
   for (const io::Instant deadline = site.cluster().now() + v.wait; !site.ledger().owns();) {
     if (site.cluster().now() >= deadline)
       return Error(Code::transient,

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "backup/volumecare/times.h"
+#include "tools/dr/machines.h"
 #include "tools/dr/other_members.h"
 #include "tools/dr/verbs.h"
 #include "tools/vcctl/files.h"
@@ -206,6 +207,14 @@ Status set(vcctl::Cluster& cluster, const Values& v) {
 
 Status set_plan(vcctl::Cluster& cluster, const Values& v, const std::string& text) {
   SP_TRY(const sites::DrPlan plan, sites::parse_plan(v.plan, text, v.file));
+  if (plan.at_once) {
+    SP_TRY(const bool is_known, knows_at_once(cluster));
+    if (!is_known)
+      return Error(Code::refused,
+                   fmt::format("the key 'at-once' needs feature level {}: leave it out, or finish "
+                               "the upgrade with 'sp-node raise-level'",
+                               at_once_feature_level));
+  }
   const auto work = [&]() -> Status {
     SP_TRY(const vcctl::Bucket bucket, cluster.read(sites::dr_bucket));
     care::Tags changes = {{"plan." + v.plan, text}}, after = bucket.pairs;
@@ -239,7 +248,8 @@ Status remove(vcctl::Cluster& cluster, const Values& v) {
   SP_TRY(const vcctl::Bucket bucket, cluster.read(sites::dr_bucket));
   auto site = Site::open(cluster, v.plan);
   if (!site.ok() && !bucket.pairs.contains("plan." + v.plan)) return site.error();
-  care::Tags changes = {{"plan." + v.plan, ""}, {"tested." + v.plan, ""}};
+  care::Tags changes = {
+      {"plan." + v.plan, ""}, {"tested." + v.plan, ""}, {sites::trial_key(v.plan), ""}};
   // Volumes and points carry later terms in their tags: those must not begin anew.
   if (!site.ok() || site->ledger().term.number == 1)
     for (const char* record : {"term.", "work.", "heard."}) changes[record + v.plan] = "";

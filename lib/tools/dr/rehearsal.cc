@@ -6,6 +6,7 @@
 
 #include "backup/stream/catalogue.h"
 #include "backup/volumecare/restore.h"
+#include "tools/dr/machines.h"
 #include "tools/dr/verbs.h"
 
 namespace sp::dr {
@@ -34,6 +35,7 @@ Result<std::vector<Machine>> test_machines(Site& site) {
     machine.entity =
         row.tags.contains(test_label_tag) ? care::entity_from_tag(row.tag(test_label_tag)) : entity;
     machine.group = group;
+    machine.was = sites::was_of_volume(row);
     machine.tenant = map::owner_from_tag(row.tag(test_owner_tag)).name;
     if (row.tags.contains(test_source_tag))
       machine.snapshot_ids.emplace_back(row.tag(test_source_tag));
@@ -48,20 +50,22 @@ Result<std::vector<Machine>> test_machines(Site& site) {
 
 Status end_test(Site& site) {
   SP_TRY(const std::vector<Machine> machines, test_machines(site));
-  SP_CHECK(site.stop(machines, "test"));
+  SP_CHECK(stop_machines(site, machines, "test", true));
   for (const Machine& machine : machines)
     for (const std::string& id : machine.ids)
       SP_CHECK(site.cluster().change(api::VolumeDelete{.volume = "~" + id, .now = true}));
   return {};
 }
 
-Status begin_test(Site& site, const care::Estate& estate, const Members& members) {
+Status begin_test(Site& site, const care::Estate& estate, const Members& members, const Values& v) {
   keeper::Restorer restorer(site.cluster().session(), estate, keeper::Restorer::Purpose::rehearsal);
   for (const Member& member : members) {
     care::Tags tags = {{care::tag::policy, care::no_policy},
                        {test_plan_tag, site.name()},
                        {test_entity_tag, care::entity_tag(member.entity)},
                        {test_group_tag, site.ledger().plan.groups[member.group]}};
+    if (const Was was = sites::was_of_point(*member.point, site.ledger()); was != Was::unknown)
+      tags[sites::was_tag] = was_text(was);
     for (const care::Row& snapshot : member.point->snapshots) {
       std::string name = name_here(site.ledger(), snapshot);
       if (name.empty()) name = snapshot.tag(care::tag::volume);
@@ -73,7 +77,7 @@ Status begin_test(Site& site, const care::Estate& estate, const Members& members
     }
   }
   SP_TRY(const std::vector<Machine> machines, test_machines(site));
-  return site.start(machines, "test");
+  return start_machines(site, machines, {"test", v.all, v.partial});
 }
 
 Status note_test(Site& site, int64_t begun_s, bool passed) {
@@ -90,7 +94,7 @@ Status try_points(Site& site, const Values& v, int64_t begun_s) {
   SP_TRY(const keeper::View view, site.cluster().look());
   SP_TRY(const Choice choice, choose_as_asked(view.estate, site.ledger(), v));
   if (!v.dry_run) {
-    const Status started = begin_test(site, view.estate, choice.members);
+    const Status started = begin_test(site, view.estate, choice.members, v);
     const Status ended = v.keep ? Status() : end_test(site);
     if (!started.ok() && !ended.ok()) warn(ended.error().message());
     SP_CHECK(started);

@@ -4,20 +4,11 @@
 
 #include <algorithm>
 
-#include "tools/dr/hooks.h"
-
 namespace sp::dr {
 
 namespace {
 
-using namespace std::chrono_literals;
-
-constexpr auto detach_patience = 5s;
 constexpr int write_tries_max = 10;
-
-std::string ids_text(const std::vector<std::string>& ids) {
-  return ids.empty() ? "" : fmt::format("~{}", fmt::join(ids, " ~"));
-}
 
 }  // namespace
 
@@ -26,14 +17,6 @@ Error refusal(const std::vector<std::string>& reasons, const std::string& advice
   std::string text = fmt::format("{}\n", fmt::join(reasons.data(), reasons.data() + shown, "\n"));
   if (shown < reasons.size()) text += fmt::format("and {} more\n", reasons.size() - shown);
   return {Code::refused, text + advice};
-}
-
-std::string label_for_hook(const care::Config& config, const std::string& entity,
-                           const care::Row& row) {
-  std::string label = care::entity_of(row, config.groups);
-  return entity.starts_with(label) && care::is_machine(label)
-             ? label
-             : care::identity_of(entity, row).label;
 }
 
 void warn(const std::string& text) { fmt::print(stderr, "sp-dr: {}\n", text); }
@@ -114,6 +97,8 @@ Result<sites::Objections> Site::ask_obstacles(const Members& members) {
                                                 : heard.error();
   for (auto* const list : {&heard->obstacles, &heard->concerns, &heard->remarks})
     for (std::string& text : *list) text = fmt::format("at {}: {}", ledger_.peer(), text);
+  if (std::string& text = heard->untried_hook; !text.empty())
+    text = fmt::format("at {}: {}", ledger_.peer(), text);
   return heard;
 }
 
@@ -123,93 +108,33 @@ Status Site::check_hook(const std::string& hook) {
   return dr::check_hook(hook_path(config.path, hook));
 }
 
-Status Site::run_hook(const std::string& hook, std::vector<std::string> arguments,
-                      const Machine& machine) {
+Result<Hook> Site::hook(const std::string& name) {
   SP_TRY(const cli::Config config, cluster_->remote().config());
-  Hook run{hook_path(config.path, hook),
-           std::move(arguments),
-           {"SP_CONFIG=" + config.path, "SP_DR_PLAN=" + plan_, "SP_DR_GROUP=" + machine.group,
-            "SP_DR_TENANT=" + machine.tenant, "SP_DR_IDS=" + ids_text(machine.ids),
-            "SP_DR_SNAPSHOTS=" + ids_text(machine.snapshot_ids)},
-           std::chrono::seconds(ledger_.plan.hook_timeout_s)};
+  Hook call{hook_path(config.path, name), {}, {"SP_CONFIG=" + config.path, "SP_DR_PLAN=" + plan_}};
   if (const auto own = cluster_->remote().own(config); own.ok())
-    run.environment.push_back(fmt::format("SP_NODE={}", own->id));
-  return dr::run_hook(run, [this] { return cluster_->keep_lock(); });
+    call.environment.push_back(fmt::format("SP_NODE={}", own->id));
+  return call;
 }
 
-std::vector<Machine> Site::machines_of(const care::Config& config, const Members& members) const {
-  std::vector<Machine> machines;
-  for (const Member& member : members) {
-    Machine& machine = machines.emplace_back(
-        Machine{label_for_hook(config, member.entity, member.alive->volumes[0]),
-                ledger_.plan.groups[member.group]});
-    machine.tenant = member.alive->identity.owner.name;
-    for (const care::Row& volume : member.alive->volumes) {
-      machine.volumes.push_back(care::shown_volume(volume));
-      machine.ids.push_back(volume.global_id);
-    }
-  }
-  return machines;
+HookRules Site::hook_rules() {
+  return {.timeout = std::chrono::seconds(ledger_.plan.hook_timeout_s),
+          .meanwhile = [this] { return cluster_->keep_lock(); }};
 }
 
-Status Site::run_vm(const char* what, const char* mode, const Machine& machine) {
-  if (ledger_.plan.vm.empty()) return {};
-  std::vector<std::string> arguments = {what, mode, machine.entity};
-  arguments.insert(arguments.end(), machine.volumes.begin(), machine.volumes.end());
-  return run_hook(ledger_.plan.vm, std::move(arguments), machine);
+Status Site::run_hook(const std::string& name, std::vector<std::string> arguments) {
+  SP_TRY(Hook call, hook(name));
+  call.arguments = std::move(arguments);
+  call.environment.insert(call.environment.end(),
+                          {"SP_DR_GROUP=", "SP_DR_TENANT=", "SP_DR_IDS=", "SP_DR_SNAPSHOTS="});
+  SP_TRY(std::vector<HookEnd> ends, run_hooks({call}, hook_rules()));
+  return std::move(ends[0].status);
 }
 
-Status Site::start(const std::vector<Machine>& machines, const char* mode) {
-  for (auto first = machines.begin(); first != machines.end();) {
-    const auto end = std::find_if(
-        first, machines.end(), [&](const Machine& other) { return other.group != first->group; });
-    // One that does not start keeps no other of its group down.
-    Status started;
-    for (auto machine = first; machine != end; ++machine) {
-      Status one = run_vm("start", mode, *machine);
-      if (one.ok()) continue;
-      if (!started.ok()) warn(started.error().message());
-      started = std::move(one);
-    }
-    SP_CHECK(started);
-    const io::Instant deadline =
-        cluster_->now() + std::chrono::seconds(ledger_.plan.hook_timeout_s);
-    for (io::Duration wait = 50ms; first != end;) {
-      const Status well = run_vm("check", mode, *first);
-      if (well.ok()) {
-        ++first;
-        continue;
-      }
-      if (well.error().code() != Code::failed || cluster_->now() >= deadline) return well;
-      pause(wait = std::min<io::Duration>(2 * wait, 2s));
-    }
-  }
+Status Site::tag_volumes(const care::Entity& entity, const char* key, const std::string& value) {
+  for (const care::Row& volume : entity.volumes)
+    if (volume.tag(key) != value)
+      SP_CHECK(cluster_->change(keeper::tag_volume(volume.global_id, {{key, value}})));
   return {};
-}
-
-Status Site::stop(const std::vector<Machine>& machines, const char* mode) {
-  std::set<std::string> ids;
-  for (auto machine = machines.rbegin(); machine != machines.rend(); ++machine) {
-    SP_CHECK(run_vm("stop", mode, *machine));
-    ids.insert(machine->ids.begin(), machine->ids.end());
-  }
-  for (const io::Instant deadline = cluster_->now() + detach_patience;; pause(100ms)) {
-    SP_TRY(const auto rows, cluster_->call(api::SpAttachmentsList()).take());
-    const auto user = std::ranges::find_if(rows, [&](const api::ListedAttachment& row) {
-      return ids.contains(row.global_id) && row.state != "gone";
-    });
-    if (user == rows.end()) return {};
-    if (cluster_->now() < deadline) continue;
-    if (!user->exported.empty())
-      return Error(Code::refused,
-                   fmt::format("{} is {}: stop its hosts, then end that by 'sp-target unexport' or "
-                               "'sp-share delete'",
-                               user->volume, user->exported));
-    return Error(Code::refused,
-                 fmt::format("{0} is attached at client {1}: stop its machine, then 'sp-attach {0} "
-                             "--detach --client {1}'",
-                             user->volume, user->client));
-  }
 }
 
 Status Site::mark(const Members& members, bool half_way) {

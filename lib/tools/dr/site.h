@@ -8,22 +8,11 @@
 #include <vector>
 
 #include "tools/dr/choice.h"
+#include "tools/dr/hooks.h"
 #include "tools/dr/peer.h"
 #include "tools/vcctl/cluster.h"
 
 namespace sp::dr {
-
-// What a `vm` hook is told of.
-struct Machine {
-  std::string entity, group;
-  std::vector<std::string> volumes, ids;
-  std::string tenant{};
-  std::vector<std::string> snapshot_ids{};  // of a test: what each volume is a clone of
-};
-
-// What the cloud calls the machine. `row` is one of its volumes or snapshots.
-std::string label_for_hook(const care::Config& config, const std::string& entity,
-                           const care::Row& row);
 
 class Site {
  public:
@@ -52,18 +41,14 @@ class Site {
   Result<sites::Objections> ask_obstacles(const Members& members);
 
   Status check_hook(const std::string& hook);  // empty: there is none, which is well
-  Status run_hook(const std::string& hook, std::vector<std::string> arguments,
-                  const Machine& machine = {});
-  std::vector<Machine> machines_of(const care::Config& config,
-                                   const Members& members) const;  // that are alive
-  // `mode`: "real" or "test". Group by group: all are started, then each is checked until it is
-  // well.
-  Status start(const std::vector<Machine>& machines, const char* mode);
-  // The last first. Code::refused when a volume stays attached.
-  Status stop(const std::vector<Machine>& machines, const char* mode);
+  Result<Hook> hook(const std::string& name);  // a call of it, without arguments
+  HookRules hook_rules();                      // for one call at a time
+  Status run_hook(const std::string& name, std::vector<std::string> arguments);
 
   // Sets or clears the tag that keeps sp-vcctl from entities that are half way.
   Status mark(const Members& members, bool half_way);
+  // An empty value removes the tag.
+  Status tag_volumes(const care::Entity& entity, const char* key, const std::string& value);
   // Retention keeps these points, and no others for this plan, as bases of the way back. With
   // `adding`, those that have this value already stay as well.
   std::string pin_tag() const;
@@ -72,7 +57,6 @@ class Site {
 
  private:
   Site(vcctl::Cluster& cluster, std::string plan) : cluster_(&cluster), plan_(std::move(plan)) {}
-  Status run_vm(const char* what, const char* mode, const Machine& machine);
 
   vcctl::Cluster* cluster_;
   std::string plan_;

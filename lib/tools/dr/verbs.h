@@ -11,7 +11,7 @@ struct Values {
   std::string plan, file, point, fenced, to;
   std::chrono::milliseconds wait{0};
   bool dry_run = false, yes = false, partial = false, gone = false;
-  bool keep = false, end = false, abort = false, alone = false, force = false;
+  bool keep = false, end = false, abort = false, alone = false, force = false, all = false;
   DialPeer dial = dial_by_station;
 };
 

@@ -11,6 +11,7 @@
 #include <mutex>
 #include <thread>
 
+#include "backup/sites/dr_hook_file.h"
 #include "backup/sites/server.h"
 #include "backup/stream/fd_stream_linux.h"
 #include "platform/io/linux/real_host.h"
@@ -123,10 +124,9 @@ Result<std::unique_ptr<Station>> Station::open(const cli::Remote& remote,
                                           .transport = cli::api_transport(config, node.id)});
   SP_TRY(station->home_,
          station->wait(sites::Home::join(station->real_->host(), options, *station->api_)));
-  station->home_->lacks_hook = [folder = std::filesystem::path(config.path).parent_path() /
+  station->home_->check_hook = [folder = std::filesystem::path(config.path).parent_path() /
                                          "dr"](const std::string& name) {
-    std::error_code unknown;
-    return !std::filesystem::exists(folder / name, unknown) && !unknown;
+    return sites::check_hook_file(folder / name);
   };
   return station;
 }

@@ -1,6 +1,7 @@
 // Plans, terms, and the choice of points.
 #include <doctest/doctest.h>
 
+#include "backup/sites/dr_power.h"
 #include "tools/dr/choice.h"
 #include "tools/dr/readiness.h"
 
@@ -155,6 +156,48 @@ TEST_CASE("a prefix is put on away from home, and taken off at home") {
   CHECK(name_here(ledger_at("b", "prefix = a-"), snapshot) == "a-web");
   snapshot.tags[care::tag::name] = "a-web";
   CHECK(name_here(ledger_at("a", "prefix = a-"), snapshot) == "web");
+}
+
+TEST_CASE("a machine is off only by the word of this switch, or of the last talk") {
+  using sites::Was;
+  const auto was = [](const Ledger& ledger, const care::Tags& tags) {
+    Rows rows;
+    rows.point("2", "a", tags);
+    return sites::was_of_point(care::points_of(rows.all).begin()->second[0], ledger);
+  };
+  Ledger standby = ledger_at("b");
+  api::Json word;
+  put_word(word, ledger_at("a"), {"cvm=2"}, {}, {"2"});
+  take_word(standby, *api::parse_json(word.take()), {});
+  care::Tags pairs{term_pair(standby), work_pair(standby), heard_pair(standby)};
+  pairs["plan.p"] = "[plan:p]\nsites = a b\ngroup.g = cvm=2";
+  CHECK(was(*sites::ledger_of(pairs, "p"), {}) == Was::detached);
+  Ledger offered = standby;
+  offered.term = {2, "b", "m2"};
+  CHECK(was(offered, sites::tags_of_last_point("m2", Was::on)) == Was::on);
+  CHECK(was(offered, sites::tags_of_last_point("m2", Was::off)) == Was::off);
+  // A site of version 0.3.0 leaves the tag on the volume, and sends it with its own last point.
+  CHECK(was(offered, {{care::tag::last, "m2"}, {sites::last_was_tag, "m1.off"}}) == Was::unknown);
+  talk(ledger_at("a"), standby, {"cvm=2"});
+  CHECK(was(standby, sites::tags_of_last_point("m1", Was::off)) == Was::unknown);
+}
+
+TEST_CASE("a trial of the hook counts for an hour, and one that has failed until the next one") {
+  const auto judged = [](const sites::HookTrial& trial, const char* test = "") {
+    sites::Objections found;
+    sites::judge_hook(ledger_at("b", "vm = h"), {sites::trial_pair("p", trial), {"tested.p", test}},
+                      {}, 5000, found);
+    return !found.concerns.empty() ? "refused" : found.untried_hook.empty() ? "ok" : "untried";
+  };
+  using Text = std::string;
+  CHECK(Text(judged({"h", 1400, true})) == "ok");
+  CHECK(Text(judged({"h", 1399, true})) == "untried");
+  CHECK(Text(judged({"another", 5000, true})) == "untried");
+  CHECK(Text(judged({"h", 1, true, "no login"})) == "refused");
+  const char* const failed_test = R"({"time":4000,"passed":false})";
+  CHECK(Text(judged({"h", 4500, true}, failed_test)) == "ok");
+  CHECK(Text(judged({"h", 3500, true}, failed_test)) == "refused");
+  CHECK(Text(judged({"h", 4500, false}, failed_test)) == "refused");
 }
 
 }  // namespace

@@ -1,0 +1,15 @@
+// What the file of a hook of sp-dr(8) tells without being run. Any thread.
+#pragma once
+#include <string>
+
+#include "platform/base/result.h"
+
+namespace sp::sites {
+
+// Code::not_found: it is surely not there. Code::invalid: no user can run it. A file that this user
+// may not look at passes.
+Status check_hook_file(const std::string& path);
+// 2 if the file has the words "sp-dr-hook: 2" in its first 4 KiB, and otherwise 1.
+int interface_of_hook(const std::string& path);
+
+}  // namespace sp::sites
