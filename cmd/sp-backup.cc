@@ -2,7 +2,7 @@
 //   sp-backup store list | store show STORE | store set STORE FILE | store remove STORE
 //   sp-backup run | status | list | verify | prune  [STORE [ENTITY]]
 //   sp-backup fetch STORE ENTITY [POINT] | extract STORE ENTITY POINT DIRECTORY
-//   sp-backup delete STORE ENTITY POINT
+//   sp-backup open STORE ENTITY POINT SOCKET | delete STORE ENTITY POINT
 // Exit codes: sp(7); of `status` 4 when a store is late; 9 when an object is damaged.
 #include "tools/backup/verbs.h"
 #include "tools/cli/exit_code.h"
@@ -102,7 +102,18 @@ void Command::add_restore_verbs() {
             backup::extract)
       .argument("POINT", v.point, "The recovery point, as 'list' prints it, or 'latest'.")
       .argument("DIRECTORY", v.directory, "The directory for the images.")
-      .text("--cluster", "ID", v.cluster, cluster_help);
+      .text("--cluster", "ID", v.cluster, cluster_help)
+      .flag("--skip-damaged", v.skip_damaged,
+            "Write the intact blocks of a damaged volume, and list the lost ranges.");
+  on_entity("open", "Serve a point read-only over NBD. With a path as STORE, it needs no cluster.",
+            backup::open)
+      .argument("POINT", v.point, "The recovery point, as 'list' prints it, or 'latest'.")
+      .argument("SOCKET", v.socket, "The path of the Unix socket.")
+      .text("--cluster", "ID", v.cluster, cluster_help)
+      .text("--cache-dir", "PATH", v.cache_directory,
+            "Directory for the cache (default: TMPDIR, or /var/tmp).")
+      .size("--cache-size", v.cache_bytes, "Size of the cache, at least 256M (default 1G).")
+      .check([this] { return backup::check_open_words(v); });
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 //   sp-vcctl config show | edit | check [FILE] | set FILE
 //   sp-vcctl run | plan [ENTITY] | status [ENTITY] | take ENTITY
 //   sp-vcctl hold | release | revert | clone | forget ENTITY POINT
+//   sp-vcctl end SITE [ENTITY]
 // Exit codes: sp(7); of `run` 4 when an entity got no point, 5 when the brake holds.
 #include "tools/cli/exit_code.h"
 #include "tools/cli/member_scope.h"
@@ -86,6 +87,15 @@ int main(int argc, char** argv) {
       .check([&]() -> Status {
         if (v.yes || v.dry_run) return {};
         return Error(Code::invalid, "this deletes recovery points: give --yes");
+      });
+  change("end", "Confirm that the policies send no more points to a site or store.", vcctl::end)
+      .argument("SITE", v.site, "Name of the site or store.")
+      .optional_argument("ENTITY", v.entity, entity)
+      .flag("--yes", v.yes, "Confirm that the copies have ended on purpose.")
+      .check([&]() -> Status {
+        if (v.yes || v.dry_run) return {};
+        return Error(Code::invalid,
+                     "no alarm says afterwards that these copies have ended: give --yes");
       });
   return options.execute(argc, argv);
 }

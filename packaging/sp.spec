@@ -24,7 +24,7 @@ Requires(post): systemd, coreutils, gawk, grep, sed
 Requires(preun): systemd, coreutils, sed
 Requires(postun): systemd, coreutils
 Recommends: systemd-udev, kmod, openssh-clients, openssh-server, /usr/bin/curl, jq, smartmontools
-Suggests: rclone, keepalived, frr, nfs-ganesha, nfs-ganesha-vfs, xfsprogs, e2fsprogs, qemu-img, libxml2, bash-completion, sp-compat
+Suggests: rclone >= 1.56, keepalived, frr, nfs-ganesha, nfs-ganesha-vfs, xfsprogs, e2fsprogs, qemu-img, libxml2, bash-completion, sp-compat
 
 %description
 %include %{_sourcedir}/sp.description

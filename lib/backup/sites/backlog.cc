@@ -30,6 +30,9 @@ class Planner {
           is_undeleted(series))
         plan_ending(series);
     }
+    for (const care::DroppedSite& dropped : care::dropped_sites(estate))
+      if (dropped.site == in_.site)
+        for (const care::Row& row : dropped.point->snapshots) needed_.insert(volume_of(row).id);
     plan_backups();
     settle_bases();
     for (const auto& [identity, token] : in_.holdings.partial)

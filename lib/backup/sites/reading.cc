@@ -22,6 +22,9 @@ std::string plain_name(const map::Map& map, const map::Volume& snapshot) {
 
 namespace {
 
+// Longer than the failover of a server. Other snapshots wait behind one that is offline.
+constexpr int64_t stalled_after_s = 25;
+
 Result<replicate::Head> head_of_parcel(const Home& home, const Parcel& parcel) {
   const map::Volume* const snapshot = home.row(parcel.snapshot);
   const map::Volume* const base = home.row(parcel.base);
@@ -60,7 +63,17 @@ Task<Status> send_stream(Home& home, Parcel parcel, std::unique_ptr<replicate::B
     sending.emplace(home.host(), device, *device.inventory(), std::move(sink), head, parcel.base,
                     resolve);
   });
-  co_await sent;
+  std::optional<uint64_t> steps;
+  for (int64_t silent_s = 0; !sent.is_done(); ++silent_s) {
+    if (const auto latest = sending->read_steps();
+        !latest || std::exchange(steps, latest) != latest)
+      silent_s = 0;
+    if (silent_s == stalled_after_s)
+      co_return Error(Code::timed_out,
+                      fmt::format("snapshot {} could not be read for {} s: see 'sp-status'",
+                                  head.name, stalled_after_s));
+    SP_AWAIT_DONE(io::wait_at_most(home.host().reactor, sent, std::chrono::seconds(1)));
+  }
   SP_AWAIT_DONE(io::next_turn(home.host().reactor));  // not inside what is destroyed here
   co_return sent.take();
 }

@@ -19,6 +19,7 @@ bool can_compare(const map::Volume& a, const map::Volume& b);
 // As the site that it goes to shall know it: without the prefix of where it came from.
 std::string plain_name(const map::Map& map, const map::Volume& snapshot);
 
+// Code::timed_out if the snapshot gives nothing for long. The sink may take any time.
 Task<Status> send_stream(Home& home, Parcel parcel, std::unique_ptr<replicate::ByteSink> sink);
 
 // A CRC-64 over the size, and the place and CRC-64 of each block that is not all zeros. So it is

@@ -63,6 +63,7 @@ Task<Status> Catalogue::read(Filter filter) {
   std::deque<Task<Status>> reading;
   for (auto& [cluster, index] : indexes_) {
     if (!filter.cluster.empty() && cluster != filter.cluster) continue;
+    if (filter.compares_data) SP_AWAIT_CHECK(list_data(cluster));
     auto batches = batches_of(index, filter.entity);
     for (std::vector<IndexEntry>& batch : batches) {
       reading.push_back(read_files(index, std::move(batch)));
@@ -72,8 +73,20 @@ Task<Status> Catalogue::read(Filter filter) {
     }
   }
   for (Task<Status>& task : reading) SP_AWAIT_CHECK(std::move(task));
+  data_.reset();
   sort_points();
+  std::set<std::string> unread;
+  for (const Unreadable& one : unreadable_) unread.insert(one.name.id);
+  for (StoredPoint& point : points_)
+    point.builds_on_unreadable = std::ranges::any_of(
+        point.file.chain, [&unread](const std::string& id) { return unread.contains(id); });
   co_return {};
+}
+
+// After the index, because the data of a point is complete before its file.
+Task<Status> Catalogue::list_data(std::string cluster) {
+  if (!data_) data_.emplace();
+  SP_AWAIT_RETURN(data_->add_cluster(store_, std::move(cluster)));
 }
 
 // One request brings many files, as each is one line. Those that it lacks are read one by one.
@@ -91,10 +104,11 @@ Task<Status> Catalogue::read_files(Index& index, std::vector<IndexEntry> entries
     }
     if (file.ok()) {
       const uint64_t bytes = file->stored_bytes();
+      const bool lacks_data = data_ && !data_->first_missing(index.cluster(), *file).empty();
       for (StoredSnapshot& snapshot : file->snapshots) snapshot.parts = std::vector<PartName>();
-      points_.push_back({&index, entry.name, std::move(file).value(), bytes});
-    } else if (file.error().code() == Code::damaged) {
-      unreadable_.push_back({&index, entry.name, file.error().message()});
+      points_.push_back({&index, entry.name, std::move(file).value(), bytes, lacks_data});
+    } else if (is_of_one_object(file.error())) {
+      unreadable_.push_back({&index, entry.name, file.error()});
     } else {
       co_return file.error();
     }
@@ -136,7 +150,7 @@ care::Estate Catalogue::estate(care::Config config, bool only_full_copies) const
       care::Row& row = rows.emplace_back(snapshot.row());
       row.serial = place + 1;
       row.created_s = point.file.stored_s;
-      row.older_than_loss = point.is_damaged();
+      row.older_than_loss = point.is_damaged() || point.builds_on_unreadable;
       row.tags[care::tag::from] = stored_site;
       if (ending == nullptr) continue;
       row.tags[care::tag::ended] = "1";

@@ -1,6 +1,7 @@
 // Catalogue: the recovery points in a store, from their files. It keeps no lists of parts, so its
 // memory does not grow with the volumes. Thread rule: one reactor. It outlives its tasks.
 #pragma once
+#include "backup/stores/data_listing.h"
 #include "backup/stores/index.h"
 #include "backup/volumecare/estate.h"
 
@@ -14,6 +15,8 @@ struct StoredPoint {
   PointName name;
   PointFile file;  // without parts
   uint64_t stored_bytes = 0;
+  bool seems_to_lack_data = false;  // only with Filter::compares_data
+  bool builds_on_unreadable = false;
 
   std::string tag(const char* key) const;  // of its first snapshot
   std::string entity() const { return care::entity_from_tag(tag(care::tag::entity)); }
@@ -26,13 +29,14 @@ struct StoredPoint {
 class Catalogue {
  public:
   struct Filter {
-    std::string cluster{};  // empty: all
-    std::string entity{};   // as people name it; files of other machines may be left unread
+    std::string cluster{};       // empty: all
+    std::string entity{};        // as people name it; files of other machines may be left unread
+    bool compares_data = false;  // the names and sizes of all parts with the point files
   };
   struct Unreadable {
     Index* index;
     PointName name;
-    std::string why;
+    Error why;  // Code::damaged, or is_withheld()
   };
 
   explicit Catalogue(ObjectStore& store) : store_(store) {}
@@ -55,12 +59,14 @@ class Catalogue {
 
  private:
   Task<Status> read_files(Index& index, std::vector<IndexEntry> entries);
+  Task<Status> list_data(std::string cluster);
   void sort_points();
 
   ObjectStore& store_;
   std::map<std::string, Index> indexes_;
   std::vector<StoredPoint> points_;
   std::vector<Unreadable> unreadable_;
+  std::optional<DataListing> data_;  // while it is being read
 };
 
 }  // namespace sp::stores

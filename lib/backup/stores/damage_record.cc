@@ -5,12 +5,15 @@
 #include <algorithm>
 
 #include "backup/volumecare/store_config.h"
+#include "backup/volumecare/times.h"
 
 namespace sp::stores {
 
 namespace {
 
 constexpr size_t record_lines_max = 20;
+// An older program deletes points without counting them.
+constexpr uint32_t level_of_counted_points = 11;
 
 bool tells_loss(const std::string& line) { return line.ends_with("(lost)"); }
 
@@ -30,6 +33,42 @@ Task<Status> change_lines(sites::Home& home, std::string store,
   SP_AWAIT_RETURN(home.write_bucket(care::store_state_bucket, record));
 }
 
+Task<Status> add_loss(sites::Home& home, std::string store, std::string what) {
+  return change_lines(home, std::move(store), [line = what + " (lost)"](Names& lines) {
+    std::erase(lines, line);
+    lines.insert(lines.begin(), line);
+  });
+}
+
+// A listing can leave objects out, so it takes a second one to believe that.
+Task<Result<std::string>> missing_object_of(Index& index, const StoredPoint* point) {
+  for (const std::string& id : point->file.chain)
+    if (!index.entries().contains(id))
+      co_return fmt::format("{}*_{}.json", points_folder(index.cluster()), id);
+  if (!point->seems_to_lack_data) co_return std::string();
+  SP_AWAIT(const PointFile file, index.get_point(point->name.id));
+  DataListing listing;
+  for (const StoredSnapshot& snapshot : file.snapshots)
+    SP_AWAIT_CHECK(
+        listing.add_folder(index.store(), data_folder(index.cluster(), snapshot.identity)));
+  SP_AWAIT_CHECK(check_marker(index.store()));
+  co_return listing.first_missing(index.cluster(), file);
+}
+
+struct Census {
+  uint64_t serial = 0, points = 0;
+  void fields(api::Schema& v) {
+    v("serial", serial);
+    v("points", points);
+  }
+};
+
+Census parse_census(const std::string& text) {
+  const auto json = api::parse_json(text);
+  const auto census = json.ok() ? api::decode<Census>(*json, "the count") : json.error();
+  return census.ok() ? *census : Census();
+}
+
 }  // namespace
 
 // A point that has come from another member has the tags of that member's store.
@@ -40,12 +79,29 @@ bool is_lost(const LocalPoint& local, const sites::Home& home, const std::string
 }
 
 Task<Status> record_loss(sites::Home& home, std::string store, LocalPoint local) {
-  const std::string line = fmt::format("{} {} (lost)", local.point.entity, local.point.slot);
-  SP_AWAIT_CHECK(change_lines(home, store, [&line](Names& lines) {
-    std::erase(lines, line);
-    lines.insert(lines.begin(), line);
-  }));
+  SP_AWAIT_CHECK(add_loss(home, store, local.point.entity + " " + local.point.slot));
   SP_AWAIT_RETURN(tag_as_sent(home, local.point, store, ""));
+}
+
+Task<Status> count_points(sites::Home& home, std::string store, Index& index, size_t leaving) {
+  if (home.map().cluster.feature_level < level_of_counted_points) co_return {};
+  const std::string key = care::store_state_key(store, "count");
+  SP_AWAIT(sites::Pairs states, home.read_bucket(care::store_state_bucket));
+  const Census before = parse_census(states[key]);
+  Census census{.points = index.entries().size() - leaving};
+  uint64_t left = 0;
+  for (const auto& [id, entry] : index.entries()) {
+    census.serial = std::max(census.serial, entry.name.serial);
+    left += entry.name.serial <= before.serial ? 1 : 0;
+  }
+  if (left < before.points)
+    SP_AWAIT_CHECK(
+        add_loss(home, store,
+                 fmt::format("of {} points that were stored until {}", before.points - left,
+                             care::time_text(static_cast<int64_t>(before.serial)))));
+  const sites::Pairs record{{key, api::encode(census)}};
+  if (record.at(key) == states[key]) co_return {};
+  SP_AWAIT_RETURN(home.write_bucket(care::store_state_bucket, record));
 }
 
 Task<Result<Names>> recorded_losses(sites::Home& home, std::string store) {
@@ -57,6 +113,36 @@ Task<Result<Names>> recorded_losses(sites::Home& home, std::string store) {
 Task<Status> accept_losses(sites::Home& home, std::string store) {
   return change_lines(home, std::move(store),
                       [](Names& lines) { std::erase_if(lines, tells_loss); });
+}
+
+Task<Result<Names>> mark_missing_data(Index& index, Catalogue& catalogue, int64_t now_s,
+                                      bool dry_run) {
+  Names faults;
+  for (const StoredPoint& point : catalogue.points()) {
+    if (index.is_damaged(point.name.id)) continue;
+    SP_AWAIT(const std::string missing, missing_object_of(index, &point));
+    if (missing.empty()) continue;
+    faults.push_back(fmt::format("point {} of {} lacks {}", point.slot(), point.entity(), missing));
+    const NoteName note = index.assume_note(point.name.id, NoteName::Kind::damaged, now_s);
+    if (!dry_run) SP_AWAIT_DONE(io::best_effort(index.put_note(note)));
+  }
+  co_return faults;
+}
+
+Task<Status> record_known_damage(sites::Home& home, std::string store, Catalogue& catalogue,
+                                 std::map<uint64_t, LocalPoint> locals) {
+  Index& index = catalogue.indexes().at(home.id());
+  std::set<std::string> damaged_keys;
+  for (const StoredPoint& point : catalogue.points())
+    if (point.is_damaged() && index.with_key(point.name.key)->name.id == point.name.id)
+      damaged_keys.insert(point.name.key);
+  for (const auto& [serial, local] : locals)
+    if (local.sent == sent::stored && damaged_keys.contains(local.key))
+      SP_AWAIT_CHECK(tag_as_sent(home, local.point, store, sent::damaged));
+  std::map<std::string, bool> found;
+  for (const Catalogue::Unreadable& one : catalogue.unreadable())
+    if (one.why.code() == Code::damaged) found[one.name.id] = true;
+  SP_AWAIT_RETURN(record_damage(home, store, index, found));
 }
 
 Task<Status> record_damage(sites::Home& home, std::string store, Index& index,

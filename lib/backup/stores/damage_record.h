@@ -12,8 +12,20 @@ bool is_lost(const LocalPoint& local, const sites::Home& home, const std::string
              const Catalogue& catalogue);
 // Also lets the next run upload the point again.
 Task<Status> record_loss(sites::Home& home, std::string store, LocalPoint local);
+// The cluster remembers how many points the store had up to a serial. Fewer than that are a loss,
+// which this records. `leaving`: how many of the points the caller may delete from here on.
+Task<Status> count_points(sites::Home& home, std::string store, Index& index, size_t leaving);
 Task<Result<Names>> recorded_losses(sites::Home& home, std::string store);
 Task<Status> accept_losses(sites::Home& home, std::string store);
+
+// For both, the catalogue has only the points of this cluster, and has compared their data.
+// Marks the points that lack an object as damaged, as `verify` does, and yields what it has found.
+// The index has the marks even if the store refuses them.
+Task<Result<Names>> mark_missing_data(Index& index, Catalogue& catalogue, int64_t now_s,
+                                      bool dry_run);
+// For the alarm, and so that a full copy follows a damaged point.
+Task<Status> record_known_damage(sites::Home& home, std::string store, Catalogue& catalogue,
+                                 std::map<uint64_t, LocalPoint> locals);
 
 // Brings the record in line with the index. `found` says of some points, by id, whether they are
 // damaged, because the store may have refused their notes.

@@ -120,6 +120,10 @@ care::Row StoredSnapshot::row() const {
   return row;
 }
 
+uint64_t StoredSnapshot::block_bytes() const {
+  return (size_bytes + limits::block_bytes - 1) / limits::block_bytes * limits::block_bytes;
+}
+
 void PointFile::fields(api::Schema& v) {
   v("serial", serial);
   v("stored", stored_s, api::as::range(0, stored_number_max));

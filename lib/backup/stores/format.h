@@ -15,7 +15,7 @@ std::string points_folder(const std::string& cluster);
 std::string spares_folder(const std::string& cluster);  // has a second copy of each point file
 std::string data_folder(const std::string& cluster, const std::string& identity = "");
 
-// One zstd frame with whole records of a stream. An attempt is one stream.
+// Zstd frames with whole records of a stream. An attempt is one stream.
 struct PartName {
   std::string base{};  // identity; empty: the stream is a full copy
   uint64_t start = 0;
@@ -38,7 +38,10 @@ struct StoredSnapshot {
   std::map<std::string, std::string> tags{};
   std::vector<PartName> parts{};
   void fields(api::Schema& v);
-  care::Row row() const;  // as that of a copy
+  care::Row row() const;         // as that of a copy
+  uint64_t block_bytes() const;  // its size, rounded up to whole blocks
+  // The offset in the volume at which a part begins.
+  uint64_t begin_of(size_t part) const { return part == 0 ? 0 : parts[part - 1].end; }
 };
 
 struct PointFile {

@@ -96,7 +96,7 @@ Task<Status> Index::read() {
     ids_by_key_.emplace(entry.name.key, id);
     if (entry.spare_bytes || SP_PLANTED_BUG(stores_believes_cut_point)) continue;
     SP_AWAIT_VALUE(const auto text, get_copy(entry, Copy::file));
-    if (text.ok()) continue;
+    if (text.ok() || is_withheld(text.error())) continue;
     if (text.error().code() != Code::damaged) co_return text.error();
     unfinished_.push_back(entry);
   }
@@ -150,7 +150,7 @@ Task<Result<PointFile>> Index::get_point(std::string id) {
                     fmt::format("{}*_{}.json is missing", points_folder(cluster_), id));
   const IndexEntry entry = entries_.at(id);
   SP_AWAIT_VALUE(auto text, get_copy(entry, Copy::file));
-  if (!text.ok() && text.error().code() == Code::damaged) {
+  if (!text.ok() && is_of_one_object(text.error())) {
     SP_AWAIT_VALUE(auto spare, get_copy(entry, Copy::spare));
     if (spare.ok() || spare.error().code() != Code::damaged) text = std::move(spare);
   }
@@ -169,7 +169,8 @@ Task<Status> Index::restore_copy(IndexEntry entry, Copy copy) {
 }
 
 Task<Status> Index::add_point(PointName name, PointFile file) {
-  file.serial = name.serial = next_serial(serial_last_, file.stored_s);
+  if (name.serial == 0) name.serial = next_serial(serial_last_, file.stored_s);
+  file.serial = name.serial;
   const std::string text = encode_point_file(std::move(file));
   SP_CO_CHECK(decode_point_file(text));  // a restore would refuse it
   name.id = short_hash(text);
@@ -180,9 +181,17 @@ Task<Status> Index::add_point(PointName name, PointFile file) {
   co_return {};
 }
 
+NoteName Index::assume_note(const std::string& id, NoteName::Kind kind, int64_t time_s) {
+  return notes_.emplace(id, NoteName{next_serial(serial_last_, time_s), id, kind, time_s})->second;
+}
+
+Task<Status> Index::put_note(const NoteName& note) {
+  return store_->put(points_folder(cluster_) + note.to_text(), "\n");
+}
+
 Task<Status> Index::add_note(std::string id, NoteName::Kind kind, int64_t time_s) {
   const NoteName note{next_serial(serial_last_, time_s), id, kind, time_s};
-  SP_AWAIT_CHECK(store_->put(points_folder(cluster_) + note.to_text(), "\n"));
+  SP_AWAIT_CHECK(put_note(note));
   notes_.emplace(id, note);
   co_return {};
 }

@@ -45,8 +45,12 @@ class Index {
   Task<Result<std::string>> get_copy(IndexEntry entry, Copy copy);
   Task<Result<PointFile>> get_point(std::string id);       // from either copy; Code::damaged
   Task<Status> restore_copy(IndexEntry entry, Copy copy);  // from the other one
-  Task<Status> add_point(PointName name, PointFile file);  // sets the serial and the id
+  // Sets the id. With the serial 0, the point becomes the newest one.
+  Task<Status> add_point(PointName name, PointFile file);
   Task<Status> add_note(std::string id, NoteName::Kind kind, int64_t time_s);
+  // The two halves of add_note(), for a note that counts here even if the store does not get it.
+  NoteName assume_note(const std::string& id, NoteName::Kind kind, int64_t time_s);
+  Task<Status> put_note(const NoteName& note);
   Task<Status> remove_point(std::string id);
 
  private:

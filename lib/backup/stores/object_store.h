@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "platform/base/reason.h"
 #include "platform/base/task.h"
 
 namespace sp::stores {
@@ -19,6 +20,15 @@ struct Object {
 using Objects = std::vector<Object>;
 using Names = std::vector<std::string>;
 
+// The store works, and does not give this object out: it is archived, or the access is denied.
+inline bool is_withheld(const Error& error) {
+  return error.code() == Code::unreachable && error.reason() == Reason::forbidden;
+}
+// It says nothing about other objects.
+inline bool is_of_one_object(const Error& error) {
+  return error.code() == Code::damaged || is_withheld(error);
+}
+
 // A folder is "" or ends with '/'. Each failure has Code::unreachable, except Code::damaged for
 // an object that cannot be decrypted, or that its disk cannot read.
 class ObjectStore {
@@ -29,6 +39,8 @@ class ObjectStore {
   virtual Task<Status> put(std::string path, std::string content) = 0;
   // The contents of these objects, joined in any order, and cut off after `bytes_max`.
   virtual Task<Result<std::string>> get(std::string folder, Names names, size_t bytes_max) = 0;
+  // Yields fewer bytes if the object ends before.
+  virtual Task<Result<std::string>> get_range(std::string path, uint64_t offset, size_t size) = 0;
   virtual Task<Result<Objects>> list(std::string folder, Depth depth) = 0;
   virtual Task<Status> remove(std::string folder, Names names) = 0;
 };

@@ -6,10 +6,12 @@ namespace sp::stores {
 
 using replicate::RecordType;
 
-PartReader::PartReader(const StoredSnapshot& snapshot, size_t index, std::string content)
+PartReader::PartReader(const StoredSnapshot& snapshot, size_t index, std::string content,
+                       bool begins_part)
     : snapshot_(snapshot),
       index_(index),
       content_(std::move(content)),
+      has_head_(begins_part && snapshot.parts[index].number == 0),
       zstd_(ZSTD_createDCtx(), ZSTD_freeDCtx) {}
 
 // Yields fewer bytes only at the end.
@@ -25,9 +27,10 @@ Result<size_t> PartReader::unpack(MutableBytes into) {
   return out.pos;
 }
 
-// Only the first part of an attempt has a head.
-Status PartReader::assume_head() {
-  const uint64_t start = std::min(snapshot_.parts[index_ - 1].end, snapshot_.size_bytes);
+// Only the first frame of an attempt has a head.
+Status PartReader::assume_head(uint64_t start) {
+  start = std::min(start, snapshot_.size_bytes);
+  decoder_ = {};
   const auto head = replicate::Encoder().begin({.snapshot = snapshot_.identity,
                                                 .size_bytes = snapshot_.size_bytes,
                                                 .start = start - start % limits::block_bytes});
@@ -57,7 +60,8 @@ Result<std::optional<Record>> PartReader::end_part(bool has_end_record) const {
 }
 
 Result<std::optional<Record>> PartReader::next() {
-  if (decoder_.records() == 0 && snapshot_.parts[index_].number != 0) SP_CHECK(assume_head());
+  if (decoder_.records() == 0 && !has_head_) SP_CHECK(assume_head(snapshot_.begin_of(index_)));
+  if (std::exchange(can_go_on_, false)) SP_CHECK(assume_head(decoder_.position()));
   for (bool is_at_header = decoder_.records() != 0;;) {
     Buffer piece = Buffer::allocate(decoder_.wanted());
     SP_TRY(const size_t size, unpack(piece.mutable_bytes()));
@@ -67,7 +71,10 @@ Result<std::optional<Record>> PartReader::next() {
     if (is_at_header && load<replicate::RecordHeader>(piece.bytes()).type == RecordType::end)
       return end_part(true);
     const auto taken = decoder_.take(piece.bytes());
-    if (!taken.ok()) return Error(Code::damaged, taken.error().message());
+    if (!taken.ok()) {
+      can_go_on_ = !is_at_header && decoder_.records() != 0;
+      return Error(Code::damaged, taken.error().message());
+    }
     const std::optional<replicate::Decoder::Record>& record = *taken;
     is_at_header = record.has_value();
     if (!record) continue;

@@ -1,8 +1,8 @@
 // Compresses the stream of a snapshot, cuts it into parts, and uploads these.
 // Thread rule: one reactor; zstd has its own threads.
 #pragma once
-#include "backup/stores/format.h"
 #include "backup/stores/object_store.h"
+#include "backup/stores/part_packer.h"
 #include "backup/stream/byte_stream.h"
 #include "platform/io/host.h"
 
@@ -13,7 +13,8 @@ constexpr size_t puts_at_once = 2;
 
 struct PartOptions {
   size_t part_bytes = 64U << 20;  // compressed; a part ends with the record that reaches this size
-  int threads = 0;                // that compress; 0: the reactor does
+  size_t frame_bytes = frame_bytes_usual;
+  int threads = 0;  // that compress; 0: the reactor does
 };
 
 // A sink for replicate::Sending, which writes one record at a time. It describes the stream in

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "backup/stores/damage_record.h"
+#include "backup/stores/in_use.h"
 #include "backup/stores/prune_plan.h"
 #include "backup/volumecare/look.h"
 #include "platform/base/planted.h"
@@ -14,11 +15,18 @@ namespace sp::stores {
 namespace {
 
 constexpr int64_t orphans_kept_s = int64_t{7} * 86400;
+constexpr size_t unclaimed_lines_max = 20;
 
 struct Pruner {
   Task<Status> run();
   Status check_listing() const;
+  Task<Status> look();
   Result<PrunePlan> plan() const;
+  Task<Status> read_users();
+  bool is_in_use(const StoredPoint& point) const;
+  Status check_unused(const StoredPoint& point) const;
+  Task<Status> delete_points(PrunePlan planned);
+  Task<Status> record_unclaimed();
   Task<Status> find_orphans();
   Task<Status> delete_unreadable();
   Task<Status> delete_point(const StoredPoint* point);
@@ -38,7 +46,10 @@ struct Pruner {
   std::map<uint64_t, LocalPoint> locals = local_points(home.map(), store.name);
   Catalogue catalogue{objects};
   keeper::View view{};
-  std::multiset<std::string> in_use{};        // identities, once for each point that needs one
+  Names faults{};  // damage that this prune has found
+  UseMarks marks{};
+  std::set<std::string> used_identities{};
+  std::multiset<std::string> stored{};        // identities, once for each point that needs one
   std::map<std::string, uint64_t> orphans{};  // their bytes, by identity
   sites::Report report{};
 };
@@ -55,14 +66,56 @@ Status Pruner::check_listing() const {
   return {};
 }
 
+Task<Status> Pruner::read_users() {
+  SP_AWAIT(marks, read_use_marks(index(), home.now_s()));
+  used_identities = identities_in_use(home.map(), store.name);
+  co_return {};
+}
+
+// `delete` passes over what the cluster keeps, but not over a restore that is running.
+bool Pruner::is_in_use(const StoredPoint& point) const {
+  const auto is_used = [this](const StoredSnapshot& snapshot) {
+    return used_identities.contains(snapshot.identity);
+  };
+  return marks.ids.contains(point.name.id) ||
+         (options.point.empty() && std::ranges::any_of(point.file.snapshots, is_used));
+}
+
+Status Pruner::check_unused(const StoredPoint& point) const {
+  if (!is_in_use(point)) return {};
+  return Error(Code::transient,
+               fmt::format("point {} of {} is being restored: try again when that has ended, or an "
+                           "hour after its command was killed",
+                           point.slot(), point.entity()));
+}
+
+Task<Status> Pruner::look() {
+  SP_AWAIT_CHECK(check_marker(objects));
+  SP_AWAIT_CHECK(catalogue.read({.cluster = home.id(), .compares_data = options.point.empty()}));
+  catalogue.indexes().try_emplace(home.id(), objects, home.id());
+  SP_AWAIT(view, keeper::look(home.client(), home.host().clock, std::nullopt));
+  SP_AWAIT_CHECK(read_users());
+  if (!options.point.empty()) co_return {};
+  if (!SP_PLANTED_BUG(stores_believes_empty_listing)) SP_CO_CHECK(check_listing());
+  SP_AWAIT(faults, mark_missing_data(index(), catalogue, home.now_s(), options.dry_run));
+  if (options.dry_run) co_return {};
+  SP_AWAIT_CHECK(record_known_damage(home, store.name, catalogue, locals));
+  SP_AWAIT_RETURN(count_points(home, store.name, index(), 0));
+}
+
 Result<PrunePlan> Pruner::plan() const {
   SP_TRY(const auto chosen, catalogue.find(options.entity, options.point));
-  if (!options.point.empty()) return plan_deletion(catalogue, chosen);
-  if (!SP_PLANTED_BUG(stores_believes_empty_listing)) SP_CHECK(check_listing());
+  if (!options.point.empty()) {
+    PrunePlan planned = plan_deletion(catalogue, chosen);
+    for (const StoredPoint* const point : planned.deletions) SP_CHECK(check_unused(*point));
+    return planned;
+  }
   PruneInput input{catalogue, view.estate, view.now, store.min_delete_delay_s};
   for (const auto& [serial, local] : locals)
     if (local.point.has_tag(care::tag::base + store.name) || local.point.has_tag(care::tag::hold))
       input.pinned_keys.insert(local.key);
+  for (const StoredPoint& point : catalogue.points())
+    if (is_in_use(point)) input.pinned_keys.insert(point.name.key);
   PrunePlan planned = plan_prune(input);
   if (!options.entity.empty())
     std::erase_if(planned.deletions,
@@ -87,7 +140,7 @@ Task<Status> Pruner::find_orphans() {
            objects.list(data_folder(home.id()), ObjectStore::Depth::one_level));
   for (const Object& folder : folders) {
     const std::string identity = folder.name.substr(0, folder.name.size() - 1);
-    if (!folder.name.ends_with('/') || !api::is_identity(identity) || in_use.contains(identity) ||
+    if (!folder.name.ends_with('/') || !api::is_identity(identity) || stored.contains(identity) ||
         local.contains(identity))
       continue;
     SP_AWAIT(const Objects parts,
@@ -119,9 +172,12 @@ Task<Status> Pruner::delete_point(const StoredPoint* point) {
       SP_AWAIT_CHECK(home.tag_snapshot(first, {{sites::Ending::told_tag(store.name), ""}}));
   }
   SP_AWAIT_CHECK(index().remove_point(point->name.id));
+  const bool has_unreadable_copy = std::ranges::any_of(
+      catalogue.unreadable(), [point](const auto& one) { return one.name.key == point->name.key; });
   for (const StoredSnapshot& snapshot : point->file.snapshots) {
-    in_use.erase(in_use.find(snapshot.identity));
-    if (!in_use.contains(snapshot.identity)) SP_AWAIT_CHECK(delete_data(snapshot.identity));
+    stored.erase(stored.find(snapshot.identity));
+    if (!stored.contains(snapshot.identity) && !has_unreadable_copy)
+      SP_AWAIT_CHECK(delete_data(snapshot.identity));
   }
   co_return {};
 }
@@ -130,8 +186,10 @@ Task<Status> Pruner::delete_point(const StoredPoint* point) {
 Task<Status> Pruner::delete_unreadable() {
   for (const Catalogue::Unreadable& one : catalogue.unreadable()) {
     if (one.name.entity != name_label(options.entity) || one.name.slot != options.point) continue;
-    if (!options.dry_run) SP_AWAIT_CHECK(index().remove_point(one.name.id));
     report.outcomes.push_back({one.name.entity, one.name.slot, "unreadable"});
+    if (options.dry_run) continue;
+    SP_AWAIT_CHECK(count_points(home, store.name, index(), 1));
+    SP_AWAIT_VALUE(report.outcomes.back().status, index().remove_point(one.name.id));
   }
   co_return {};
 }
@@ -146,15 +204,49 @@ Task<Status> Pruner::delete_stale_names() {
   return objects.remove(points_folder(home.id()), std::move(names));
 }
 
+// A restore can begin at any moment. Its point is deleted before those that it builds on, so these
+// stay with it.
+Task<Status> Pruner::delete_points(PrunePlan planned) {
+  if (!options.dry_run && !planned.deletions.empty())
+    SP_AWAIT_CHECK(count_points(home, store.name, index(), planned.deletions.size()));
+  std::map<std::string, Status> outcomes;  // after a failure, the rest of that machine stays
+  std::set<std::string> spared;            // chains, by the ids of their full copies
+  for (const StoredPoint* const point : planned.deletions) {
+    Status& outcome = outcomes[point->name.entity];
+    if (outcome.ok() && !options.dry_run) {
+      SP_AWAIT_VALUE(outcome, read_users());
+    }
+    if (outcome.ok() && !options.point.empty()) outcome = check_unused(*point);
+    if (outcome.ok() && is_in_use(*point)) spared.insert(point->full_id());
+    if (spared.contains(point->full_id())) continue;
+    if (outcome.ok() && !options.dry_run) {
+      SP_AWAIT_VALUE(outcome, delete_point(point));
+    }
+    report.outcomes.push_back({point->entity(), point->slot(),
+                               point->is_full() ? "full" : "increment", point->stored_bytes,
+                               outcome});
+  }
+  co_return {};
+}
+
+Task<Status> Pruner::record_unclaimed() {
+  care::StoreState state{.time_s = home.now_s()};
+  for (const StoredPoint* const point : unclaimed_points({catalogue, view.estate, view.now}))
+    if (index().entries().contains(point->name.id) && state.lines.size() < unclaimed_lines_max)
+      state.lines.push_back(point->entity());
+  const std::string key = care::store_state_key(store.name, "unclaimed");
+  SP_AWAIT(sites::Pairs states, home.read_bucket(care::store_state_bucket));
+  if (care::parse_store_state(states[key]).lines == state.lines) co_return {};
+  const sites::Pairs record{{key, api::encode(state)}};
+  SP_AWAIT_RETURN(home.write_bucket(care::store_state_bucket, record));
+}
+
 Task<Status> Pruner::run() {
-  SP_AWAIT_CHECK(check_marker(objects));
-  SP_AWAIT_CHECK(catalogue.read({.cluster = home.id()}));
-  catalogue.indexes().try_emplace(home.id(), objects, home.id());
-  SP_AWAIT(view, keeper::look(home.client(), home.host().clock, std::nullopt));
+  SP_AWAIT_CHECK(look());
   SP_AWAIT_CHECK(delete_unreadable());
   SP_CO_TRY(const PrunePlan planned, report.outcomes.empty() ? plan() : PrunePlan());
   for (const StoredPoint& point : catalogue.points())
-    for (const StoredSnapshot& snapshot : point.file.snapshots) in_use.insert(snapshot.identity);
+    for (const StoredSnapshot& snapshot : point.file.snapshots) stored.insert(snapshot.identity);
   SP_AWAIT_CHECK(find_orphans());
   const size_t unusual = planned.unusual + orphans.size();
   if (!options.past_brake && !options.dry_run &&
@@ -163,24 +255,20 @@ Task<Status> Pruner::run() {
                     fmt::format("{} points would be deleted for unusual reasons, so none is: check "
                                 "'sp-backup prune {} --dry-run', then give --yes",
                                 unusual, store.name));
-  std::map<std::string, Status> outcomes;  // after a failure, the rest of that machine stays
-  for (const StoredPoint* const point : planned.deletions) {
-    Status& outcome = outcomes[point->name.entity];
-    if (outcome.ok() && !options.dry_run) {
-      SP_AWAIT_VALUE(outcome, delete_point(point));
-    }
-    report.outcomes.push_back({point->entity(), point->slot(),
-                               point->is_full() ? "full" : "increment", point->stored_bytes,
-                               outcome});
-  }
+  SP_AWAIT_CHECK(delete_points(planned));
   for (const auto& [identity, bytes] : orphans) {
     report.outcomes.push_back({"", identity, "unfinished", bytes});
     if (options.dry_run) continue;
     SP_AWAIT_VALUE(report.outcomes.back().status, delete_data(identity));
   }
-  if (options.dry_run) co_return {};
-  if (!report.outcomes.empty()) SP_AWAIT_CHECK(record_damage(home, store.name, index(), {}));
-  SP_AWAIT_RETURN(delete_stale_names());
+  if (!options.dry_run) {
+    if (!report.outcomes.empty()) SP_AWAIT_CHECK(record_damage(home, store.name, index(), {}));
+    SP_AWAIT_CHECK(record_unclaimed());
+    SP_AWAIT_CHECK(delete_stale_names());
+    SP_AWAIT_CHECK(remove_use_marks(index(), marks.expired));
+  }
+  if (faults.empty()) co_return {};
+  co_return Error(Code::damaged, faults.front() + "; see DAMAGE in sp-backup(8)");
 }
 
 }  // namespace

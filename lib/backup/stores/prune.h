@@ -15,6 +15,7 @@ struct PruneOptions {
 };
 
 // Code::refused if the brake holds, or if the listing lacks what this cluster has stored.
+// Code::damaged, after all its work, if it has found that a point lacks an object.
 Task<sites::Report> prune_store(sites::Home& home, ObjectStore& objects, care::StoreConfig store,
                                 PruneOptions options);
 

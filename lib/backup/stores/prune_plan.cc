@@ -78,12 +78,14 @@ PrunePlan plan_prune(const PruneInput& input) {
     if (!SP_PLANTED_BUG(stores_prunes_bases))
       needed.insert(point.file.chain.begin(), point.file.chain.end());
   }
-  // Nobody knows what a point without a readable file builds on.
-  std::set<std::string> in_doubt;
-  for (const auto& one : input.catalogue.unreadable()) in_doubt.insert(one.name.entity);
+  // A point without a readable file may build on any earlier one of its machine.
+  std::map<std::string, uint64_t> doubted_serials;
+  for (const auto& one : input.catalogue.unreadable())
+    doubted_serials[one.name.entity] = std::max(doubted_serials[one.name.entity], one.name.serial);
   PrunePlan plan;
   for (const StoredPoint& point : input.catalogue.points()) {
-    if (needed.contains(point.name.id) || in_doubt.contains(point.name.entity)) continue;
+    if (needed.contains(point.name.id) || point.name.serial <= doubted_serials[point.name.entity])
+      continue;
     plan.deletions.push_back(&point);
     if (judgement.outlived_keys.contains(point.name.key) ||
         has_reduced_rules(input.here.config, point))
@@ -91,6 +93,27 @@ PrunePlan plan_prune(const PruneInput& input) {
   }
   sort_for_deletion(input.catalogue, plan.deletions);
   return plan;
+}
+
+std::vector<const StoredPoint*> unclaimed_points(const PruneInput& input) {
+  const care::Estate& here = input.here;
+  const auto is_known_here = [&here](const care::Point& point) {
+    return here.living.overlaps(volumes_of(point)) ||
+           std::ranges::any_of(point.snapshots, [&here](const care::Row& row) {
+             return !here.series_with(care::mark_of_snapshot(row)).empty();
+           });
+  };
+  std::vector<const StoredPoint*> unclaimed;
+  const care::Estate stored = input.catalogue.estate(here.config);
+  for (const auto& [id, series] : stored.points) {
+    const care::Point& newest = series[0];
+    const care::Policy* const policy = here.config.find(newest.policy);
+    if (policy != nullptr && policy->remote_after_delete_s && !newest.has_tag(care::tag::ended) &&
+        newest.arrived_s + *policy->remote_after_delete_s <= input.now.host_s &&
+        std::ranges::none_of(series, is_known_here))
+      unclaimed.push_back(&input.catalogue.stored(newest));
+  }
+  return unclaimed;
 }
 
 PrunePlan plan_deletion(const Catalogue& catalogue, const std::vector<const StoredPoint*>& chosen) {

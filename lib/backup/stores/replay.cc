@@ -17,6 +17,7 @@ constexpr size_t gets_ahead = 2;
 constexpr uint64_t bytes_per_turn = 1U << 20;
 
 struct ReplayStep {
+  size_t link;
   const StoredSnapshot* snapshot;
   size_t index;    // of the part
   uint64_t limit;  // the volume was later cut off here
@@ -28,20 +29,18 @@ std::vector<ReplayStep> steps_of(const Chain& chain, const ReplayStart& start) {
   uint64_t limit = UINT64_MAX;
   for (size_t link = chain.size(); link-- > start.link;) {
     const StoredSnapshot& snapshot = chain[link];
-    const uint64_t blocks = (snapshot.size_bytes + limits::block_bytes - 1) / limits::block_bytes;
-    limit = std::min(limit, blocks * limits::block_bytes);
+    limit = std::min(limit, snapshot.block_bytes());
     for (size_t i = snapshot.parts.size(); i-- > 0;)
       if (link != start.link || start.offset == 0 || snapshot.parts[i].end > start.offset)
-        steps.push_back({&snapshot, i, limit});
+        steps.push_back({link, &snapshot, i, limit});
   }
   std::ranges::reverse(steps);
   return steps;
 }
 
-Task<Status> replay_part(io::Reactor& reactor, Index& index, ReplayStep step,
-                         Result<std::string> content, ReplayTarget& target) {
-  if (!content.ok()) co_return content.error();
-  PartReader reader(*step.snapshot, step.index, std::move(content).value());
+Task<Status> replay_part(io::Reactor& reactor, Index& index, ReplayStep step, std::string content,
+                         ReplayTarget& target) {
+  PartReader reader(*step.snapshot, step.index, std::move(content));
   for (uint64_t bytes = 0;;) {
     auto next = reader.next();
     if (!next.ok())
@@ -58,6 +57,41 @@ Task<Status> replay_part(io::Reactor& reactor, Index& index, ReplayStep step,
     bytes = 0;
     SP_AWAIT_DONE(io::next_turn(reactor));
   }
+  SP_AWAIT_RETURN(target.reached(*step.snapshot, step.part().end));
+}
+
+Task<Status> salvage_data(PartSource& source, PartPlace place, Extent extent, ReplayTarget& target,
+                          Extents& lost) {
+  for (uint64_t at = extent.offset; at < extent.end(); at += limits::io_bytes_max) {
+    const uint64_t size = std::min<uint64_t>(extent.end() - at, limits::io_bytes_max);
+    const Record record{replicate::RecordType::data, at, size, Buffer::zeroed(size)};
+    SP_AWAIT(const Losses losses,
+             copy_from_part(source, place, at, record.content.mutable_bytes().first(size)));
+    for (const Loss& loss : losses) append_extent(lost, {loss.offset, loss.size});
+    SP_AWAIT_CHECK(target.write(record));
+  }
+  co_return {};
+}
+
+Task<Status> salvage_part(io::Reactor& reactor, Index& index, Chain& chain, ReplayStep step,
+                          Error damage, ReplayTarget& target) {
+  MemoryCache cache;
+  PartSource source(reactor, index, cache);
+  SP_AWAIT(const auto part, source.open({step.snapshot, step.index}));
+  Extents lost;
+  for (Extent extent : part->extents) {
+    if (extent.offset >= step.limit) break;
+    extent.size = std::min(extent.size, step.limit - extent.offset);
+    const Record zeros{replicate::RecordType::zeros, extent.offset, extent.size, {}};
+    if (extent.kind == Extent::Kind::lost) append_extent(lost, {extent.offset, extent.size});
+    if (extent.kind == Extent::Kind::zeros) SP_AWAIT_CHECK(target.write(zeros));
+    if (extent.kind == Extent::Kind::data)
+      SP_AWAIT_CHECK(salvage_data(source, part->place, extent, target, lost));
+  }
+  ChainReader reader(source, chain);
+  SP_AWAIT(lost, reader.still_used(step.link, lost));
+  SP_AWAIT_DONE(io::next_turn(reactor));  // not inside what is destroyed here
+  if (!lost.empty()) SP_CO_CHECK(target.lost(lost, damage));
   SP_AWAIT_RETURN(target.reached(*step.snapshot, step.part().end));
 }
 
@@ -103,10 +137,13 @@ Task<Status> replay(io::Reactor& reactor, Index& index, Chain chain, ReplayStart
     if (progress) progress(chain.back().name, done, total);
     SP_AWAIT_VALUE(auto content, std::move(gets.front()));
     gets.pop_front();
-    SP_AWAIT_VALUE(Status status, replay_part(reactor, index, step, std::move(content), target));
-    if (!status.ok() && status.error().code() == Code::damaged)
-      status = target.damaged(status.error());
-    SP_CO_CHECK(status);
+    if (content.ok()) {
+      SP_AWAIT_CHECK(replay_part(reactor, index, step, std::move(content).value(), target));
+    } else if (content.error().code() != Code::damaged) {
+      co_return content.error();
+    } else if (!target.skips_part(content.error())) {
+      SP_AWAIT_CHECK(salvage_part(reactor, index, chain, step, content.error(), target));
+    }
     done += step.part().size_bytes;
   }
   if (progress) progress(chain.back().name, total, total);

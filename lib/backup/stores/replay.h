@@ -1,10 +1,8 @@
-// Reads a stored snapshot back: its full copy, and then each increment. Nothing of a part reaches
-// the target before the checksum of the whole part was compared.
+// Reads a stored snapshot back: its full copy, and then each increment. Nothing reaches the target
+// before its checksum was compared. Damage counts only for the blocks that the snapshot still uses.
 // Thread rule: one reactor. What is passed by reference outlives the tasks.
 #pragma once
-#include "backup/stores/index.h"
-#include "backup/stores/part_reader.h"
-#include "platform/io/reactor.h"
+#include "backup/stores/chain_reader.h"
 
 namespace sp::stores {
 
@@ -13,8 +11,6 @@ using Progress = std::function<void(const std::string& what, uint64_t done, uint
 
 Task<Result<std::string>> get_part(Index& index, std::string identity, PartName part);
 
-// The snapshots that make up one volume of a point, from the full copy on.
-using Chain = std::vector<StoredSnapshot>;
 // One for each volume. Code::damaged names the point file that is missing.
 Task<Result<std::vector<Chain>>> get_chains(Index& index, std::string id);
 
@@ -28,8 +24,10 @@ class ReplayTarget {
   virtual Task<Status> reached(const StoredSnapshot& /*snapshot*/, uint64_t /*offset*/) {
     return Status();
   }
-  // The replay ends, unless this returns success.
-  virtual Status damaged(const Error& error) { return error; }
+  // A part is damaged. With true the replay leaves it out. Otherwise it uses its intact records.
+  virtual bool skips_part(const Error& /*error*/) { return false; }
+  // That has cost these ranges. The replay ends, unless this returns success.
+  virtual Status lost(const Extents& /*ranges*/, const Error& error) { return error; }
 };
 
 struct ReplayStart {

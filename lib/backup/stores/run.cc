@@ -31,6 +31,7 @@ class Run {
   struct Due {
     LocalPoint local;
     std::optional<LocalPoint> parent;
+    std::string newer_key{};  // of a stored point that was taken later
   };
 
   Task<Status> work();
@@ -38,6 +39,9 @@ class Run {
   Task<Status> compare_with_store();
   sites::Holdings holdings() const;
   void find_due(const care::Estate& estate, const care::Series& series, uint64_t offered);
+  void find_held(const care::Series& series);
+  bool is_on_stalled_template(const care::Point& point) const;
+  Task<> begin_all_due();
   Task<Status> settle_pins();
   Task<Status> note_ending(sites::Ending ending);
   Task<> begin(Due due);
@@ -57,6 +61,9 @@ class Run {
   std::deque<Upload> full_copies_;  // the first one is being uploaded
   std::set<VolumeId> in_use_;       // the snapshots of those, at the last survey
   size_t store_failures_ = 0;
+  std::set<std::string> stalled_templates_;  // their volumes may be offline, so they go last
+  std::set<uint64_t> stalled_points_;        // by serial
+  bool has_stored_held_point_ = false;       // the newer points of its machine are still to come
   RunReport report_;
   Task<> full_lane_;
 };
@@ -73,11 +80,10 @@ Task<Status> Run::work() {
     SP_AWAIT_CHECK(survey());
   }
   for (bool goes_on = !due_.empty(); goes_on;) {
-    for (Due& due : due_)
-      if (!has_given_up()) SP_AWAIT_DONE(begin(std::move(due)));
+    SP_AWAIT_DONE(begin_all_due());
     if (full_lane_.is_pending())
       SP_AWAIT_DONE(io::wait_at_most(home_.host().reactor, full_lane_, survey_interval));
-    goes_on = full_lane_.is_pending();
+    goes_on = std::exchange(has_stored_held_point_, false) || full_lane_.is_pending();
     SP_AWAIT_CHECK(survey());
     if (goes_on) SP_AWAIT_CHECK(settle_pins());
   }
@@ -140,7 +146,50 @@ Task<Status> Run::survey() {
   for (const sites::Shipment& shipment : backlog_.shipments)
     if (shipment.point)
       find_due(estate, *series_of.at(shipment.point->serial), shipment.point->serial);
+  std::set<std::string> busy;
+  for (const Due& due : due_) busy.insert(due.local.point.entity);
+  for (const auto& [id, series] : estate.points)
+    if (!busy.contains(id.entity) && care::expected_by(estate, series, store_.name) != nullptr)
+      find_held(series);
+  // Uploads that stall must not keep each other's run going.
+  if (full_copies_.empty() || is_on_stalled_template(full_copies_.front().local.point))
+    std::erase_if(
+        due_, [this](const Due& due) { return stalled_points_.contains(due.local.point.serial); });
   co_return {};
+}
+
+// A point that has got its hold after a newer one was stored.
+void Run::find_held(const care::Series& series) {
+  if (!options_.entity.empty() && !sites::is_called(series[0], options_.entity)) return;
+  const LocalPoint *newer = nullptr, *held = nullptr;
+  for (const care::Point& point : series) {
+    if (in_use_.contains(static_cast<VolumeId>(point.serial))) return;
+    if (!point.whole()) continue;
+    const LocalPoint& local = locals_.at(point.serial);
+    if (local.sent == sent::stored || local.sent == sent::damaged)
+      newer = held == nullptr ? &local : newer;
+    else if (newer != nullptr && held == nullptr && point.has_tag(care::tag::hold))
+      held = &local;
+  }
+  if (held != nullptr) due_.push_back({*held, std::nullopt, newer->key});
+}
+
+bool Run::is_on_stalled_template(const care::Point& point) const {
+  return std::ranges::any_of(point.snapshots, [this](const care::Row& row) {
+    return stalled_templates_.contains(row.template_name);
+  });
+}
+
+Task<> Run::begin_all_due() {
+  std::vector<Due> doubted;
+  for (Due& due : due_) {
+    if (is_on_stalled_template(due.local.point))
+      doubted.push_back(std::move(due));
+    else if (!has_given_up())
+      SP_AWAIT_DONE(begin(std::move(due)));
+  }
+  for (Due& due : doubted)
+    if (!has_given_up()) SP_AWAIT_DONE(begin(std::move(due)));
 }
 
 void Run::find_due(const care::Estate& estate, const care::Series& series, uint64_t offered) {
@@ -149,6 +198,7 @@ void Run::find_due(const care::Estate& estate, const care::Series& series, uint6
   const bool has_ended = care::expected_by(estate, series, store_.name) == nullptr;
   const LocalPoint *next = nullptr, *parent = nullptr;
   bool follows_revert = false;
+  const auto is_resumed = [](const LocalPoint& local) { return local.sent == sent::begun; };
   for (const care::Point& point : series) {
     if (in_use_.contains(static_cast<VolumeId>(point.serial))) return;
     if (parent != nullptr || !point.whole() || point.serial > offered) continue;
@@ -158,7 +208,7 @@ void Run::find_due(const care::Estate& estate, const care::Series& series, uint6
       parent = &local;
     else if (point.snapshots[0].delete_at_s != 0 && !has_ended && local.sent != sent::begun)
       follows_revert = next != nullptr;
-    else if (next == nullptr)
+    else if (next == nullptr || (point.has_tag(care::tag::hold) && !is_resumed(*next)))
       next = &local;
   }
   if (next == nullptr) return;
@@ -168,7 +218,8 @@ void Run::find_due(const care::Estate& estate, const care::Series& series, uint6
   if (parent == nullptr || parent->sent == sent::damaged || options_.full)
     due_.push_back({*next, std::nullopt});
   else if (options_.now || store_.every_s == 0 || next->sent == sent::begun || has_ended ||
-           follows_revert || slot_of(next->point) != slot_of(parent->point))
+           follows_revert || next->point.has_tag(care::tag::hold) ||
+           parent->point.has_tag(care::tag::hold) || slot_of(next->point) != slot_of(parent->point))
     due_.push_back({*next, *parent});
   else
     ++report_.not_due;
@@ -187,7 +238,7 @@ Task<Status> Run::note_ending(sites::Ending ending) {
     if (entry == nullptr) co_return {};
     const std::string id = entry->name.id;
     SP_AWAIT_VALUE(const auto file, index_.get_point(id));
-    if (!file.ok()) co_return file.error().code() == Code::damaged ? Status() : file.error();
+    if (!file.ok()) co_return is_of_one_object(file.error()) ? Status() : file.error();
     SP_AWAIT_CHECK(index_.add_note(file->chain.empty() ? id : file->chain.front(),
                                    ending.gone ? NoteName::Kind::gone : NoteName::Kind::ended,
                                    home_.now_s()));
@@ -202,6 +253,11 @@ Task<> Run::begin(Due due) {
     for (const care::Row& row : queued.local.point.snapshots) queued_bytes += row.size_bytes;
   const ChainLimits limits{store_.full_every_s, queued_bytes > full_queue_bytes_max ? 2U : 1U};
   SP_AWAIT_VALUE(auto planned, plan_upload(home_, index_, limits, due.local, due.parent));
+  if (planned.ok() && !due.newer_key.empty()) {
+    const IndexEntry* const newer = index_.with_key(due.newer_key);
+    if (newer == nullptr) co_return;  // the next run knows that it is gone
+    planned->newer_serial = newer->name.serial;
+  }
   if (!planned.ok()) {
     note_outcome(due.local.point, "", planned.error());
   } else if (options_.dry_run) {
@@ -215,8 +271,12 @@ Task<> Run::begin(Due due) {
 }
 
 Task<> Run::upload_full_copies() {
-  for (; !full_copies_.empty(); full_copies_.pop_front())
+  for (; !full_copies_.empty(); full_copies_.pop_front()) {
+    std::stable_partition(full_copies_.begin(), full_copies_.end(), [this](const Upload& planned) {
+      return !is_on_stalled_template(planned.local.point);
+    });
     if (!has_given_up()) SP_AWAIT_DONE(upload(full_copies_.front()));
+  }
 }
 
 Task<> Run::upload(Upload planned) {
@@ -232,6 +292,11 @@ Task<> Run::upload(Upload planned) {
   // A point that was begun goes before newer ones, and this one may never be readable.
   if (!bytes.ok() && bytes.error().code() != Code::unreachable && !sites::may_pass(bytes.error()))
     SP_AWAIT_DONE(io::best_effort(tag_as_sent(home_, point, store_.name, "")));
+  if (bytes.ok() && point.has_tag(care::tag::hold)) has_stored_held_point_ = true;
+  if (!bytes.ok() && bytes.error().code() == Code::timed_out) {
+    stalled_points_.insert(point.serial);
+    for (const care::Row& row : point.snapshots) stalled_templates_.insert(row.template_name);
+  }
   note_outcome(point, planned.how(), bytes);
 }
 

@@ -71,8 +71,8 @@ Task<Status> drop_unfinished_parts(Index& index, StoredSnapshot& snapshot) {
   for (size_t i = parts.size() - std::min(parts.size(), puts_at_once); i < parts.size(); ++i) {
     SP_AWAIT_VALUE(const auto content, get_part(index, snapshot.identity, parts[i]));
     if (content.ok()) continue;
-    if (content.error().code() != Code::damaged) co_return content.error();
-    parts.resize(i);
+    if (!is_of_one_object(content.error())) co_return content.error();
+    parts.resize(is_withheld(content.error()) ? 0 : i);  // older parts are archived, too
   }
   co_return {};
 }
@@ -118,7 +118,7 @@ Task<Result<Upload>> plan_upload(sites::Home& home, Index& index, ChainLimits li
   if (parent && index.with_key(parent->key) != nullptr) {
     const std::string id = index.with_key(parent->key)->name.id;
     SP_AWAIT_VALUE(auto file, index.get_point(id));
-    if (!file.ok() && file.error().code() != Code::damaged) co_return file.error();
+    if (!file.ok() && !is_of_one_object(file.error())) co_return file.error();
     if (file.ok()) file->chain.push_back(id);
     if (file.ok() && can_extend(index, *file, local.point.time_s, limits))
       build_on(upload, home, parent->point, *file);
@@ -158,8 +158,13 @@ Task<Result<uint64_t>> upload_point(sites::Home& home, Index& index, std::string
   SP_CO_CHECK(sites::check_not_outdated(home, upload.parcels));
   (upload.is_full() ? file.full_bytes : file.increment_bytes) += file.stored_bytes();
   file.stored_s = home.now_s();
+  uint64_t serial = 0;
+  if (upload.newer_serial != 0) {
+    file.stored_s = std::clamp<int64_t>(point.time_s, 1, file.stored_s);
+    serial = std::min(static_cast<uint64_t>(file.stored_s), upload.newer_serial - 1);
+  }
   SP_AWAIT_CHECK(index.add_point(
-      {0, name_label(point.entity), name_label(point.slot), upload.local.key}, file));
+      {serial, name_label(point.entity), name_label(point.slot), upload.local.key}, file));
   SP_AWAIT_CHECK(tag_as_sent(home, point, store, sent::stored));
   co_return file.stored_bytes() - bytes_before;
 }

@@ -14,6 +14,8 @@ struct Upload {
   LocalPoint local;
   std::vector<sites::Parcel> parcels{};
   PointFile file{};  // has the parts that the store has already
+  // Of a stored point that was taken later. This one gets its place and its date before that.
+  uint64_t newer_serial = 0;
 
   bool is_full() const { return file.chain.empty(); }
   // "full", "increment" or "resumed".

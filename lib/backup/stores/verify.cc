@@ -14,9 +14,9 @@ namespace {
 using State = Verdict::State;
 
 struct FaultCollector final : ReplayTarget {
-  Status damaged(const Error& error) override {
+  bool skips_part(const Error& error) override {
     faults.push_back(error.message());
-    return {};
+    return true;
   }
   Names faults;
 };
@@ -31,7 +31,8 @@ struct Checked {
 Task<Status> check_copy(Checked& checked, Index::Copy copy) {
   SP_AWAIT_VALUE(const auto text,
                  checked.index->get_copy(checked.index->entries().at(checked.name.id), copy));
-  if (text.ok() || text.error().code() != Code::damaged) co_return sites::status_of(text);
+  if (text.ok() || is_withheld(text.error())) co_return {};  // the other copy may serve
+  if (text.error().code() != Code::damaged) co_return text.error();
   checked.verdict.state = State::degraded;
   checked.verdict.faults.push_back(text.error().message());
   checked.bad_copy = copy;
@@ -46,8 +47,16 @@ Task<Status> check_point(io::Reactor& reactor, Checked& checked, sites::Pairs& d
   SP_AWAIT_CHECK(check_copy(checked, Index::Copy::spare));
   SP_AWAIT(const PointFile file, index.get_point(checked.name.id));
   FaultCollector found;
-  for (const StoredSnapshot& snapshot : file.snapshots)
-    SP_AWAIT_CHECK(replay(reactor, index, {snapshot}, {}, found, progress));
+  Status withheld;
+  for (const StoredSnapshot& snapshot : file.snapshots) {
+    SP_AWAIT_VALUE(const Status read, replay(reactor, index, {snapshot}, {}, found, progress));
+    if (read.ok()) continue;
+    if (!is_of_one_object(read.error())) co_return read;
+    if (is_withheld(read.error()))
+      withheld = read;
+    else
+      found.faults.push_back(read.error().message());
+  }
   for (const std::string& id : file.chain) {
     if (index.entries().contains(id) && !damaged.contains(id)) continue;
     found.faults.push_back(damaged.contains(id)
@@ -56,7 +65,7 @@ Task<Status> check_point(io::Reactor& reactor, Checked& checked, sites::Pairs& d
                                              points_folder(index.cluster()), id));
     break;
   }
-  if (found.faults.empty()) co_return {};
+  if (found.faults.empty()) co_return withheld;
   checked.verdict.state = State::damaged;
   std::ranges::copy(found.faults, std::back_inserter(checked.verdict.faults));
   damaged[checked.name.id] = checked.verdict.slot;
@@ -71,18 +80,46 @@ void sort_newest_chain_first(std::vector<const StoredPoint*>& points) {
   });
 }
 
+bool is_newest_of_entity(const Index& index, const PointName& name) {
+  return std::ranges::none_of(index.entries(), [&name](const auto& other) {
+    return other.second.name.entity == name.entity && other.second.name.serial > name.serial;
+  });
+}
+
+// Whether the store withholds a part of the point or of its chain. `withheld`: the slots of such
+// points, by their ids.
+bool note_unreadable(Checked& checked, const StoredPoint& point, const Status& read,
+                     const sites::Pairs& withheld) {
+  const auto base = std::ranges::find_if(
+      point.file.chain, [&withheld](const std::string& id) { return withheld.contains(id); });
+  if (checked.verdict.state == State::damaged || (read.ok() && base == point.file.chain.end()))
+    return false;
+  checked.verdict.state = State::unreadable;
+  checked.verdict.is_newest = is_newest_of_entity(*point.index, point.name);
+  checked.verdict.faults.push_back(read.ok()
+                                       ? "it builds on the unreadable point " + withheld.at(*base)
+                                       : read.error().message());
+  return true;
+}
+
 // `done` gets each point at once, so that an interruption loses no finding.
 Task<Result<Verdicts>> check_all(io::Reactor& reactor, Catalogue& catalogue, std::string entity,
                                  Progress progress, std::function<Task<Status>(Checked&)> done) {
   Verdicts verdicts;
-  sites::Pairs damaged;
+  sites::Pairs damaged, withheld;
   for (const Catalogue::Unreadable& one : catalogue.unreadable()) {
+    const State state = is_withheld(one.why) ? State::unreadable : State::damaged;
     Checked checked{
         one.index,
         one.name,
-        {one.index->cluster(), one.name.entity, one.name.slot, 0, State::damaged, {one.why}}};
-    damaged[one.name.id] = one.name.slot;
-    SP_AWAIT_CHECK(done(checked));
+        {one.index->cluster(), one.name.entity, one.name.slot, 0, state, {one.why.message()}}};
+    checked.verdict.is_newest = is_newest_of_entity(*one.index, one.name);
+    if (state == State::damaged) {
+      damaged[one.name.id] = one.name.slot;
+      SP_AWAIT_CHECK(done(checked));
+    } else {
+      withheld[one.name.id] = one.name.slot;
+    }
     verdicts.push_back(checked.verdict);
   }
   auto points = catalogue.find(entity, "");
@@ -93,8 +130,10 @@ Task<Result<Verdicts>> check_all(io::Reactor& reactor, Catalogue& catalogue, std
     Checked checked{point->index,
                     point->name,
                     {point->index->cluster(), point->entity(), point->slot(), point->stored_bytes}};
-    SP_AWAIT_CHECK(check_point(reactor, checked, damaged, progress));
-    SP_AWAIT_CHECK(done(checked));
+    SP_AWAIT_VALUE(const Status read, check_point(reactor, checked, damaged, progress));
+    if (!read.ok() && !is_withheld(read.error())) co_return read.error();
+    if (!read.ok()) withheld[point->name.id] = point->slot();
+    if (!note_unreadable(checked, *point, read, withheld)) SP_AWAIT_CHECK(done(checked));
     verdicts.push_back(checked.verdict);
   }
   co_return verdicts;
@@ -104,7 +143,7 @@ Task<Result<Verdicts>> check_all(io::Reactor& reactor, Catalogue& catalogue, std
 Task<Result<Verdicts>> with_marker(ObjectStore& objects, Verdicts verdicts) {
   SP_AWAIT_VALUE(const auto marker, get_checked(objects, marker_name, sizeof marker_text - 1,
                                                 [](auto text) { return text == marker_text; }));
-  if (marker.ok()) co_return verdicts;
+  if (marker.ok() || is_withheld(marker.error())) co_return verdicts;  // a run only lists it
   if (marker.error().code() != Code::damaged) co_return marker.error();
   const std::string fault = marker.error().message() + ": 'sp-backup store set --yes' writes it";
   verdicts.push_back({.state = State::degraded, .faults = {fault}});

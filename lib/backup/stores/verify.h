@@ -9,11 +9,13 @@ namespace sp::stores {
 
 struct Verdict {
   // `degraded`: one of the two copies of its file is bad. `repaired`: it was written again.
-  enum class State { intact, repaired, degraded, damaged };
+  // `unreadable`: the store withholds one of its objects, so nothing is known about it.
+  enum class State { intact, repaired, degraded, damaged, unreadable };
   std::string cluster, entity, slot;
   uint64_t bytes = 0;
   State state = State::intact;
   Names faults{};
+  bool is_newest = false;  // of its entity; set only if it is unreadable
 };
 using Verdicts = std::vector<Verdict>;
 

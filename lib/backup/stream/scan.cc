@@ -51,6 +51,7 @@ struct Scan::Work : std::enable_shared_from_this<Scan::Work> {
   }
 
   void go_on() {
+    ++steps;
     do read_ahead();
     while (!answer());
   }
@@ -209,12 +210,15 @@ struct Scan::Work : std::enable_shared_from_this<Scan::Work> {
   std::optional<Error> error;
   Next asked;
   bool giving = false;
+  uint64_t steps = 0;
 };
 
 Scan::Scan(io::Host& host, client::BlockDevice& device, client::Inventory& inventory,
            const ScanOptions& options)
     : work_(std::make_shared<Work>(host, device, inventory, options)) {}
 Scan::~Scan() = default;
+
+uint64_t Scan::steps() const { return work_->steps; }
 
 void Scan::next(Next next) {
   SP_ASSERT(!work_->asked);

@@ -41,6 +41,7 @@ class Scan {
   ~Scan();
   // Not before the last answer has come. After an error there is nothing more to ask for.
   void next(Next next);
+  uint64_t steps() const;  // rises whenever a server has answered
 
  private:
   struct Work;

@@ -35,7 +35,9 @@ void Sending::write(Bytes head, Bytes body) {
 }
 
 void Sending::step() {
+  is_reading_ = true;
   scan_.next([this](Result<std::optional<Range>> range) {
+    is_reading_ = false;
     if (!range.ok()) return done_.call_once(std::move(range).error());
     have(std::move(range).value());
   });

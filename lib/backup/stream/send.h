@@ -16,6 +16,10 @@ class Sending {
           Callback<void(Status)> done);
   uint64_t position() const { return position_; }  // in the volume
   uint64_t bytes() const { return bytes_; }        // written
+  // Rises while the snapshot can be read. Nothing: it waits for the sink.
+  std::optional<uint64_t> read_steps() const {
+    return is_reading_ ? std::optional(scan_.steps()) : std::nullopt;
+  }
 
  private:
   void write(Bytes head, Bytes body);
@@ -29,7 +33,7 @@ class Sending {
   std::vector<std::byte> text_;  // being written
   RecordHeader header_{};
   Range range_;
-  bool over_ = false;
+  bool over_ = false, is_reading_ = false;
   uint64_t position_ = 0, bytes_ = 0;
 };
 

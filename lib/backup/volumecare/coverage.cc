@@ -42,9 +42,35 @@ bool is_apart_on_purpose(const Entity& entity) {
 
 }  // namespace
 
+std::vector<DroppedSite> dropped_sites(const Estate& estate) {
+  std::vector<DroppedSite> dropped;
+  for (const auto& [name, entity] : estate.entities) {
+    const Policy* const policy = estate.config.find(entity.policy);
+    if (policy == nullptr || entity.policy == no_policy) continue;
+    const VolumeSet volumes = volumes_of(entity);
+    for (const Point* const point : history_of(estate, entity)) {
+      if (!point->site.empty() || point->has_tag(tag::retired)) continue;
+      for (std::string& site : bases_of(point->snapshots[0]))
+        if (!sends_to(policy, site) && point->is_at(site) && !point->has_tag(tag::last_at + site) &&
+            volumes.overlaps(volumes_of(*point)))
+          dropped.push_back({&entity, point, std::move(site)});
+    }
+  }
+  return dropped;
+}
+
 std::vector<Problem> lapses_of(const Estate& estate) {
   std::vector<Problem> lapses;
   if (SP_PLANTED_BUG(care_overlooks_lapse)) return lapses;
+  std::set<std::pair<std::string, std::string>> told;
+  for (const auto& [entity, point, site] : dropped_sites(estate))
+    if (estate.delays_s.contains(site) && told.emplace(entity->name, site).second)
+      lapses.push_back(
+          {entity->name,
+           fmt::format("its copies to {0} have ended, because policy '{1}' does not send there: "
+                       "correct 'mode' and 'remote' by 'sp-vcctl config edit', or say that it is "
+                       "meant by 'sp-vcctl end {0} --yes'",
+                       site, entity->policy)});
   for (const auto& [name, entity] : estate.entities) {
     if (entity.policy != no_policy) continue;
     for (const Row& volume : entity.volumes) {

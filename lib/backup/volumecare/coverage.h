@@ -11,7 +11,22 @@ namespace sp::care {
 // A backup of a large volume takes hours on a slow link.
 constexpr int64_t backup_late_after_s = int64_t{6} * 3600;
 
-// Entities that had points by a policy and have no policy today, though nobody has said so.
+namespace tag {
+// And a site: the administrator knows that this is the last point that goes there.
+constexpr char last_at[] = "sp-last.";
+}  // namespace tag
+
+// A site or a store has this point of a living entity, whose policy does not name that site. The
+// point stays as the base until the policy does so again, or until it gets tag::last_at.
+struct DroppedSite {
+  const Entity* entity = nullptr;
+  const Point* point = nullptr;
+  std::string site;
+};
+std::vector<DroppedSite> dropped_sites(const Estate& estate);
+
+// Entities that had points by a policy and have no policy today, or that had copies at a site and
+// get none today, though nobody has said so.
 std::vector<Problem> lapses_of(const Estate& estate);
 
 // The entities that differ from this machine only in their owner, and may be parts of it.

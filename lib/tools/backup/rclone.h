@@ -1,4 +1,5 @@
-// The ObjectStore that runs rclone(1), once for each operation.
+// The ObjectStore that runs rclone(1), once for each operation. It repeats an operation that
+// fails while others work.
 // Thread rule: the reactor's. Other threads wait for the programs.
 #pragma once
 #include "backup/stores/object_store.h"

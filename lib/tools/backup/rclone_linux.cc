@@ -13,6 +13,8 @@
 
 #include "backup/sites/link.h"
 #include "platform/base/units.h"
+#include "platform/io/linux/real_host.h"
+#include "platform/io/waits.h"
 #include "platform/os/os_linux.h"
 #include "platform/os/program_linux.h"
 #include "tools/backup/remotes.h"
@@ -28,6 +30,10 @@ using stores::Objects;
 constexpr int config_descriptor = 3, pipe_bytes = 1 << 20;
 constexpr int exit_no_directory = 3, exit_no_file = 4;  // of rclone
 constexpr size_t listing_bytes_max = 256U << 20, buffer_step_bytes = 20U << 20;
+// rclone repeats neither an upload from a pipe nor a download that was cut off.
+constexpr int attempts_max = 6;
+constexpr auto first_pause = std::chrono::milliseconds(500);
+constexpr auto longest_pause = std::chrono::seconds(8);
 
 struct Call {
   Names words;
@@ -82,13 +88,26 @@ std::string failure_in(const os::Fd& log) {
   return text.substr(0, text.find_last_not_of(' ') + 1);
 }
 
-// rclone has one exit code for these, and for a broken network or a denied read.
-bool tells_of_damage(const std::string& failure) {
-  constexpr std::array signs{"authenticate decrypted block", "bad magic",
-                             "too short to be encrypted", "truncated block header",
-                             "input/output error"};
-  return std::ranges::any_of(
-      signs, [&](const char* sign) { return failure.find(sign) != std::string::npos; });
+// rclone has one exit code for all of these, and for a broken network.
+Error error_of_rclone(const std::string& verb, const std::string& failure) {
+  const auto has_one_of = [&failure](std::initializer_list<const char*> signs) {
+    return std::ranges::any_of(
+        signs, [&](const char* sign) { return failure.find(sign) != std::string::npos; });
+  };
+  const std::string text = fmt::format("rclone {}: {}", verb, sites::printable(failure));
+  if (verb == "cat" && has_one_of({"authenticate decrypted block", "bad magic",
+                                   "too short to be encrypted", "truncated block header",
+                                   "input/output error", "InvalidRange", "eek beyond end"}))
+    return {Code::damaged, text};
+  if (has_one_of({"InvalidObjectState", "restore first", "BlobArchived", "archive tier"}))
+    return Error(Code::unreachable, text + "; see ARCHIVES in sp-backup(8)")
+        .because(Reason::forbidden);
+  if (has_one_of({"AccessDenied", "permission denied", "read-only file system"}))
+    return Error(Code::unreachable, text).because(Reason::forbidden);
+  if (has_one_of({"unknown flag"}))
+    return Error(Code::unreachable, text + "; install rclone 1.56 or later")
+        .because(Reason::not_supported);
+  return {Code::unreachable, text};
 }
 
 // rclone flushes nothing. After a loss of power, a point could exist without its data.
@@ -122,6 +141,7 @@ Status run_rclone(Call& call) {
                       {STDERR_FILENO, log.number()},
                       {config_descriptor, config.number()}},
       .default_signals = {SIGPIPE}};
+  sigemptyset(&program.blocked_signals.emplace());
   program.words.insert(program.words.end(), call.words.begin(), call.words.end());
   pid_t child = 0;
   if (const int failure = os::start_program(program, child); failure != 0)
@@ -129,7 +149,7 @@ Status run_rclone(Call& call) {
                                         "; install the package rclone");
   in.reading.reset();
   out.writing.reset();
-  write_fully(in.writing, std::exchange(call.input, {}));
+  write_fully(in.writing, call.input);
   in.writing.reset();
   read_up_to(out.reading, call.output, call.output_bytes_max);
   out.reading.reset();
@@ -144,8 +164,7 @@ Status run_rclone(Call& call) {
     return call.changed.is_absolute() ? flush_upwards(call) : Status();
   std::string why = failure_in(log);
   if (why.empty()) why = os::program_outcome(status).error().message();
-  return Error(call.words[0] == "cat" && tells_of_damage(why) ? Code::damaged : Code::unreachable,
-               fmt::format("rclone {}: {}", call.words[0], sites::printable(why)));
+  return error_of_rclone(call.words[0], why);
 }
 
 // Each line is "TIME;SIZE;PATH".
@@ -169,6 +188,7 @@ class Rclone final : public stores::ObjectStore {
       : root_(std::move(root)),
         config_(std::move(config)),
         location_(locate(root_, config_)),
+        reactor_(real.host().reactor),
         jobs_(real) {}
 
   // With the size, rclone fails if its input is cut. Without, it would store what it has got.
@@ -183,11 +203,15 @@ class Rclone final : public stores::ObjectStore {
   }
 
   Task<Result<std::string>> get(std::string folder, Names names, size_t bytes_max) override {
-    Call call = on_files("cat", folder, names);
-    call.output_bytes_max = bytes_max;
-    // Parts differ a little in size. With equal buffers, each can use the memory of an earlier one.
-    call.output.reserve((bytes_max / buffer_step_bytes + 1) * buffer_step_bytes);
-    return run(std::move(call));
+    return download(on_files("cat", folder, names), bytes_max);
+  }
+
+  Task<Result<std::string>> get_range(std::string path, uint64_t offset, size_t size) override {
+    const size_t name_at = path.rfind('/') + 1;
+    Call call = on_files("cat", path.substr(0, name_at), {path.substr(name_at)});
+    call.words.push_back(fmt::format("--offset={}", offset));
+    call.words.push_back(fmt::format("--count={}", size));
+    return download(std::move(call), size);
   }
 
   // S3 would need a request for each object to tell any other time than that of the upload.
@@ -197,7 +221,8 @@ class Rclone final : public stores::ObjectStore {
     call.output_bytes_max = listing_bytes_max;
     SP_AWAIT(const std::string text, run(std::move(call)));
     if (text.size() == listing_bytes_max)
-      co_return Error(Code::unreachable, fmt::format("{}{} has too many objects", root_, folder));
+      co_return Error(Code::unreachable, fmt::format("{}{} has too many objects", root_, folder))
+          .because(Reason::too_large);
     co_return parse_listing(text);
   }
 
@@ -216,17 +241,45 @@ class Rclone final : public stores::ObjectStore {
             fmt::format("{}\n", fmt::join(names, "\n"))};
   }
 
+  Task<Result<std::string>> download(Call call, size_t bytes_max) {
+    call.output_bytes_max = bytes_max;
+    // Parts differ a little in size. With equal buffers, each can use the memory of an earlier one.
+    const size_t step = bytes_max > buffer_step_bytes / 2 ? buffer_step_bytes : 1;
+    call.output.reserve((bytes_max / step + 1) * step);
+    return run(std::move(call));
+  }
+
+  // A cut download of an encrypted object looks like damage, so that gets a second attempt.
+  bool is_worth_repeating(const Error& error, int attempts) const {
+    if (error.code() == Code::damaged) return attempts < 2;
+    return is_answering_ && error.reason() == Reason::none && attempts < attempts_max;
+  }
+
   Task<Result<std::string>> run(Call call) {
     call.config = config_;
     call.has_other_names = location_.has_other_names;
     const auto shared = std::make_shared<Call>(std::move(call));
-    SP_AWAIT_CHECK(Task<Status>::from_callback(
-        [&](auto resolve) { jobs_.run([shared] { return run_rclone(*shared); }, resolve); }));
+    io::Backoff pauses(first_pause, longest_pause);
+    for (int attempts = 1;; ++attempts) {
+      shared->output.clear();
+      SP_AWAIT_VALUE(const Status status, Task<Status>::from_callback([&](auto resolve) {
+                       jobs_.run([shared] { return run_rclone(*shared); }, resolve);
+                     }));
+      if (status.ok()) break;
+      if (!is_worth_repeating(status.error(), attempts)) {
+        if (attempts == attempts_max) is_answering_ = false;
+        co_return status.error();
+      }
+      if (status.error().code() != Code::damaged) SP_AWAIT_DONE(io::delay(reactor_, pauses.next()));
+    }
+    is_answering_ = true;
     co_return std::move(shared->output);
   }
 
   std::string root_, config_;
   Location location_;
+  io::Reactor& reactor_;
+  bool is_answering_ = false;  // otherwise a failure is reported at once
   os::BlockingJobs jobs_;
 };
 

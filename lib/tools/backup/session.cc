@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <csignal>
 #include <deque>
 #include <filesystem>
 
@@ -56,8 +57,9 @@ Result<std::vector<care::StoreConfig>> stores_meant(cli::Remote& remote, const s
   }
   if (!meant.empty()) return meant;
   return Error(Code::not_found,
-               fmt::format("there is no store{}: 'sp-backup store set' creates one",
-                           store.empty() ? "" : " " + care::in_quotes(store)));
+               fmt::format("there is no store{}: 'sp-backup store set' creates one{}",
+                           store.empty() ? "" : " " + care::in_quotes(store),
+                           store.empty() ? "" : ", and a directory is written as ./NAME"));
 }
 
 Session::Session(cli::Remote& remote, const Values& values) : remote_(remote), values_(values) {}
@@ -120,7 +122,7 @@ Task<Status> Session::record(std::string store, std::optional<Status> outcome) {
   if (outcome) {
     // Damage has its own record, which ends when the point is deleted.
     const bool has_failed =
-        !outcome->ok() && (recorded_verb_ != "verify" || outcome->error().code() != Code::damaged);
+        !outcome->ok() && (recorded_verb_ == "run" || outcome->error().code() != Code::damaged);
     state.error = has_failed ? sites::printable(outcome->error().message()) : "";
     if (!has_failed) state.succeeded_s = state.time_s;
   }
@@ -130,6 +132,14 @@ Task<Status> Session::record(std::string store, std::optional<Status> outcome) {
 void Session::run_until(const std::function<bool()>& holds) {
   while (!real().run_until(holds, std::chrono::hours(1))) {
   }
+}
+
+Status Session::run_until_signal(const std::function<Status()>& start) {
+  const auto has_come = std::make_shared<bool>(false);
+  SP_CHECK(real().on_signal({SIGINT, SIGTERM, SIGHUP}, [has_come](int) { *has_come = true; }));
+  SP_CHECK(start());
+  run_until([&has_come] { return *has_come; });
+  return {};
 }
 
 Status Session::hold(const std::string& store, const stores::Names& locks, AnyTask& task,

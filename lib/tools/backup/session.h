@@ -36,6 +36,7 @@ class Session {
     run_until([&task] { return task.is_done(); });
     return task.take();
   }
+  Status run_until_signal(const std::function<Status()>& start);  // SIGINT, SIGTERM or SIGHUP
   // Waits for the task while no other command of the cluster has these locks of the store.
   // Code::transient: another one has a lock, or has taken it. The task is cancelled then.
   template <class T, class Start>

@@ -9,7 +9,9 @@ namespace sp::backup {
 struct Values {
   std::string action, store, file, entity, point, cluster, directory, template_name, rclone_config;
   bool dry_run = false, now = false, full = false, if_active = false, own = false, yes = false;
-  bool accept_loss = false;
+  bool accept_loss = false, skip_damaged = false;
+  std::string socket, cache_directory;
+  std::optional<uint64_t> cache_bytes;
 };
 
 // verbs_stores.cc
@@ -25,5 +27,8 @@ Status status(cli::Remote& remote, const Values& values);
 Status list(cli::Remote& remote, const Values& values);
 Status fetch(cli::Remote& remote, const Values& values);
 Status extract(cli::Remote& remote, const Values& values);
+// verbs_open_linux.cc
+Status check_open_words(const Values& values);
+Status open(cli::Remote& remote, const Values& values);
 
 }  // namespace sp::backup

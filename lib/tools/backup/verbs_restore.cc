@@ -1,12 +1,12 @@
-// The verbs that find and restore points: list, fetch and extract. They only read the store.
+// The verbs that find and restore points: list, fetch and extract.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <deque>
 
 #include "backup/stores/fetch.h"
+#include "tools/backup/choice.h"
 #include "tools/backup/image_file.h"
-#include "tools/backup/session.h"
 
 namespace sp::backup {
 
@@ -14,10 +14,15 @@ namespace {
 
 using stores::StoredPoint;
 
-// A name has no '/', and does not begin with a dot.
-std::string volume_of(const stores::StoredSnapshot& snapshot) {
-  const std::string name = care::volume_name_of(snapshot.row());
-  return name.empty() ? "~" + care::volume_id_of(snapshot.row()) : name;
+Error with_salvage_advice(Error error) {
+  if (error.code() != Code::damaged) return error;
+  return {Code::damaged,
+          fmt::format("{}; 'sp-backup extract' with --skip-damaged restores the intact blocks",
+                      error.message())};
+}
+
+const char* state_of_point(const StoredPoint& point) {
+  return point.is_damaged() ? "damaged" : point.builds_on_unreadable ? "unreadable" : "ok";
 }
 
 void add_listed(cli::Table& table, const std::string& store, const StoredPoint& point) {
@@ -29,47 +34,52 @@ void add_listed(cli::Table& table, const std::string& store, const StoredPoint& 
   }
   table.add({store, point.index->cluster(), point.entity(), point.slot(),
              point.is_full() ? "full" : "increment", cli::Bytes64{size_bytes},
-             cli::Bytes64{point.stored_bytes}, point.is_damaged() ? "damaged" : "ok",
+             cli::Bytes64{point.stored_bytes}, state_of_point(point),
              map::owner_text(map::owner_from_tag(point.tag(map::owner_tag))),
-             fmt::format("{}", fmt::join(volumes, ","))});
+             fmt::format("{}", fmt::join(volumes, ",")), tags_text(point.file.snapshots)});
 }
 
-// Clusters that share a store can have different machines of one name, or one has a test copy.
-Status check_one_cluster(const stores::Catalogue& catalogue, const StoredPoint& latest) {
-  std::map<std::string, std::string> newest;
-  for (const StoredPoint& point : catalogue.points())
-    if (point.entity() == latest.entity()) newest[point.index->cluster()] = point.slot();
-  if (newest.size() == 1) return {};
-  std::string text =
-      fmt::format("several clusters have points of {}: give one of", latest.entity());
-  for (const auto& [cluster, slot] : newest)
-    text += fmt::format("\n  --cluster {}  (its latest point is {})", cluster, slot);
-  return Error(Code::invalid, text);
+void add_unreadable(cli::Table& table, const std::string& store,
+                    const stores::Catalogue::Unreadable& point) {
+  table.add({store, point.index->cluster(), point.name.entity, point.name.slot, "", cli::Bytes64{},
+             cli::Bytes64{}, "unreadable", "", "", ""});
 }
 
-// `own`: the id of this cluster, if there is one.
-Result<const StoredPoint*> point_meant(Session& session, stores::Catalogue& catalogue,
-                                       const Values& v, const std::string& own) {
-  if (v.entity.empty() || v.point == "all")
-    return Error(Code::invalid, "name one machine and one point: see 'sp-backup list'");
-  SP_CHECK(session.wait(catalogue.read({v.cluster, v.entity})));
-  const bool wants_latest = v.point.empty() || v.point == "latest";
-  const auto found = catalogue.find(v.entity, wants_latest ? "latest" : v.point);
-  // An older point must not pass for the latest one.
-  for (const stores::Catalogue::Unreadable& one : catalogue.unreadable()) {
-    if (!found.ok())
-      return Error(Code::damaged, fmt::format("{}; {}", found.error().message(), one.why));
-    const StoredPoint& point = *found->front();
-    if (wants_latest && one.name.entity == point.name.entity &&
-        (one.index != point.index || one.name.serial > point.name.serial))
-      return Error(Code::damaged,
-                   fmt::format("{}; the newest point that can be read is {}: name it", one.why,
-                               point.slot()));
+// Damage or an archived object in one volume does not cost the others.
+Status write_images(Session& session, const StoredPoint& point, const Values& values,
+                    cli::Table& table) {
+  SP_TRY(const auto chains, session.wait(get_chains(*point.index, point.name.id)));
+  SP_CHECK(os::make_folder(values.directory));
+  std::deque<ImageFile> images;
+  for (const stores::Chain& chain : chains) {
+    const std::string stem = fmt::format("{}/{}", values.directory, volume_of(chain.back()));
+    SP_CHECK(images.emplace_back(stem, chain, point.name.id, values.skip_damaged).create());
   }
-  if (!found.ok()) return found.error();
-  if (wants_latest && found->front()->index->cluster() != own)
-    SP_CHECK(check_one_cluster(catalogue, *found->front()));
-  return found->front();
+  Status trouble;
+  const auto keep = [&trouble](const Error& error) {
+    trouble = trouble.ok() ? error
+                           : Error(trouble.error().code(),
+                                   trouble.error().message() + "\n" + error.message());
+  };
+  for (size_t i = 0; i < chains.size(); ++i) {
+    ImageFile& image = images[i];
+    if (!image.is_published()) {
+      const Status written = session.wait(replay(session.host().reactor, *point.index, chains[i],
+                                                 image.start(), image, session.progress()));
+      if (!written.ok() && !stores::is_of_one_object(written.error())) return written;
+      if (!written.ok()) {
+        keep(with_salvage_advice(Error(written.error()).with(image.path())));
+        continue;
+      }
+      SP_CHECK(image.publish());
+    }
+    if (const Status damage = image.damage(); !damage.ok()) keep(damage.error());
+    table.add({point.entity(), point.slot(), image.path(),
+               cli::Bytes64{chains[i].back().size_bytes}, tags_text({&chains[i].back(), 1})});
+  }
+  if (std::ranges::all_of(images, &ImageFile::is_published))
+    for (ImageFile& image : images) image.discard_progress();
+  return trouble;
 }
 
 Status printed(const cli::Table& table, const cli::Remote& remote, Status outcome) {
@@ -90,15 +100,27 @@ Status list(cli::Remote& remote, const Values& values) {
                     {"bytes", "BYTES"},
                     {"state", "STATE"},
                     {"owner", "OWNER"},
-                    {"volumes", "VOLUMES"}});
+                    {"volumes", "VOLUMES"},
+                    {"tags", "TAGS"}});
   const auto work = [&](const care::StoreConfig& store, stores::ObjectStore& objects) -> Status {
     stores::Catalogue catalogue(objects);
     SP_CHECK(session.wait(catalogue.read({.entity = values.entity})));
-    SP_TRY(auto points, catalogue.find(values.entity, ""));
-    std::ranges::stable_sort(points, {}, &StoredPoint::entity);
-    for (const StoredPoint* const point : points) add_listed(table, store.name, *point);
-    if (catalogue.unreadable().empty()) return {};
-    return Error(Code::damaged, catalogue.unreadable().front().why + "; run 'sp-backup verify'");
+    auto points = catalogue.find(values.entity, "");
+    if (!points.ok() && catalogue.unreadable().empty()) return points.error();
+    Status outcome;
+    for (const stores::Catalogue::Unreadable& one : catalogue.unreadable()) {
+      if (stores::is_withheld(one.why)) {
+        if (!points.ok() || values.entity.empty() || points->empty() ||
+            one.name.entity == points->front()->name.entity)
+          add_unreadable(table, store.name, one);
+      } else if (outcome.ok()) {
+        outcome = Error(Code::damaged, one.why.message() + "; run 'sp-backup verify'");
+      }
+    }
+    if (!points.ok()) return outcome.ok() && table.rows() > 0 ? Status() : points.error();
+    std::ranges::stable_sort(*points, {}, &StoredPoint::entity);
+    for (const StoredPoint* const point : *points) add_listed(table, store.name, *point);
+    return outcome;
   };
   return printed(table, remote, session.for_each_store(Session::Needs::store_only, work));
 }
@@ -120,7 +142,11 @@ Status fetch(cli::Remote& remote, const Values& values) {
                                        session.progress()};
     const char* result = values.dry_run ? "due" : "fetched";
     if (!present_snapshots(home, *point, options).empty()) result = "present";
-    if (!values.dry_run) SP_CHECK(session.wait(fetch_point(home, catalogue, point, options)));
+    const auto download = [&] {
+      return session.wait(fetch_point(home, catalogue, point, options));
+    };
+    const Status fetched = values.dry_run ? Status() : while_in_use(session, *point, download);
+    if (!fetched.ok()) return with_salvage_advice(fetched.error());
     const std::vector<VolumeId> here = present_snapshots(home, *point, options);
     // With the name of the store, sp-vcctl cannot take a damaged original for the fetched point.
     const bool is_original = !here.empty() && !home.row(here[0])->tags.contains(care::tag::from);
@@ -138,32 +164,17 @@ Status fetch(cli::Remote& remote, const Values& values) {
 Status extract(cli::Remote& remote, const Values& values) {
   if (values.directory.empty()) return Error(Code::invalid, "name a directory for the images");
   Session session(remote, values);
-  cli::Table table({{"entity", "ENTITY"}, {"point", "POINT"}, {"file", "FILE"}, {"size", "SIZE"}});
+  cli::Table table({{"entity", "ENTITY"},
+                    {"point", "POINT"},
+                    {"file", "FILE"},
+                    {"size", "SIZE"},
+                    {"tags", "TAGS"}});
   const auto work = [&](const care::StoreConfig&, stores::ObjectStore& objects) -> Status {
     stores::Catalogue catalogue(objects);
     SP_TRY(const StoredPoint* const point, point_meant(session, catalogue, values, ""));
-    SP_TRY(const auto chains, session.wait(get_chains(*point->index, point->name.id)));
-    SP_CHECK(os::make_folder(values.directory));
-    std::deque<ImageFile> images;
-    for (const stores::Chain& chain : chains) {
-      const auto path = fmt::format("{}/{}.raw", values.directory, volume_of(chain.back()));
-      SP_CHECK(images.emplace_back(path, chain.back().size_bytes).create());
-    }
-    // Damage in one volume does not cost the others.
-    Status damage;
-    for (size_t i = 0; i < chains.size(); ++i) {
-      Status written = session.wait(replay(session.host().reactor, *point->index, chains[i], {},
-                                           images[i], session.progress()));
-      if (!written.ok()) {
-        if (written.error().code() != Code::damaged) return written;
-        damage = std::move(written).error().with(images[i].path());
-        continue;
-      }
-      SP_CHECK(images[i].publish());
-      table.add({point->entity(), point->slot(), images[i].path(),
-                 cli::Bytes64{chains[i].back().size_bytes}});
-    }
-    return damage;
+    const auto write = [&] { return write_images(session, *point, values, table); };
+    // A store that is given by its path stays as it is.
+    return names_a_path(values.store) ? write() : while_in_use(session, *point, write);
   };
   return printed(table, remote, session.for_each_store(Session::Needs::store_only, work));
 }

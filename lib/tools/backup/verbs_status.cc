@@ -51,6 +51,16 @@ struct StatusRows {
                  is_new ? "" : stored->slot, span_cell(lag.lag_s), span_cell(objective_s), state,
                  progress_of(run, newest.entity)});
     }
+    size_t ended = 0;
+    for (const care::DroppedSite& dropped : care::dropped_sites(view.estate)) {
+      if (dropped.site != store.name ||
+          (!entity.empty() && !sites::is_called(*dropped.point, entity)))
+        continue;
+      ++ended;
+      table.add({store.name, care::shown_entity(view.estate, dropped.entity->name),
+                 dropped.point->slot, span_cell(view.now.host_s - dropped.point->time_s),
+                 span_cell(store.lag_max_s(0)), "ended", ""});
+    }
     if (!damage.lines.empty())
       return Error(Code::damaged,
                    fmt::format("store {} has damaged points: {}; see DAMAGE in sp-backup(8)",
@@ -58,6 +68,13 @@ struct StatusRows {
     if (!run.error.empty())
       return Error(Code::transient,
                    fmt::format("the last run for store {} failed: {}", store.name, run.error));
+    if (ended != 0)
+      return Error(
+          Code::transient,
+          fmt::format(
+              "backups to store {0} have ended, because the policies do not name "
+              "it: run 'sp-vcctl config edit', or 'sp-vcctl end {0} --yes' if that is meant",
+              store.name));
     if (late == 0) return {};
     return Error(Code::transient, fmt::format("store {0} is late: see sp-backup@{0}.timer, or run "
                                               "'sp-backup run {0}'",

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "backup/volumecare/coverage.h"
 #include "backup/volumecare/times.h"
 #include "tools/backup/session.h"
 #include "tools/cli/nearest_word.h"
@@ -50,6 +51,7 @@ Result<bool> check_among_others(Session& session, const care::StoreConfig& store
 Task<Status> forget_and_set(sites::Home& home, std::string store, std::string section) {
   const sites::Pairs tags{{api::site_tag::base + store, ""},
                           {api::site_tag::sent + store, ""},
+                          {care::tag::last_at + store, ""},
                           {sites::Ending::told_tag(store), ""}};
   std::vector<VolumeId> snapshots;
   for (const auto& [id, lineage] : home.map().lineages)

@@ -49,17 +49,25 @@ Status check_entity_is_sent(Session& session, const std::string& store, const st
 }
 
 Status add_verdicts(cli::Table& table, const std::string& store, const stores::Verdicts& verdicts) {
-  constexpr std::array<const char*, 4> words = {"intact", "repaired", "degraded", "damaged"};
+  constexpr std::array words = {"intact", "repaired", "degraded", "damaged", "unreadable"};
   size_t damaged = 0;
   std::string first_fault;
+  Status newest_withheld;
   for (const stores::Verdict& one : verdicts) {
     table.add({store, one.cluster, one.entity, one.slot, cli::Bytes64{one.bytes},
                words.at(static_cast<size_t>(one.state)),
                fmt::format("{}", fmt::join(one.faults, "; "))});
     damaged += one.state == stores::Verdict::State::damaged ? 1 : 0;
-    if (first_fault.empty() && !one.faults.empty()) first_fault = one.faults.front();
+    // Older points may have been archived on purpose.
+    if (one.is_newest)
+      newest_withheld = Error(
+          Code::unreachable,
+          fmt::format("the newest point of {} is unreadable: {}", one.entity, one.faults.back()));
+    if (first_fault.empty() && !one.faults.empty() &&
+        one.state != stores::Verdict::State::unreadable)
+      first_fault = one.faults.front();
   }
-  if (first_fault.empty()) return {};
+  if (first_fault.empty()) return newest_withheld;
   return Error(Code::damaged,
                fmt::format("{}; points that cannot be restored: {}; see DAMAGE in sp-backup(8)",
                            first_fault, damaged));

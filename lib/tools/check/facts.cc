@@ -89,6 +89,12 @@ void add_store(const care::Estate& estate, const care::StoreConfig& store,
   for (const std::string& point : damage.lines)
     facts.sites.back().bad_copies.push_back(fmt::format(
         "backup {} in store {} is damaged: see DAMAGE in sp-backup(8)", point, store.name));
+  for (const std::string& entity : state_of("unclaimed").lines)
+    facts.problems.push_back(
+        {"store " + store.name,
+         fmt::format("it keeps backups of {0}, which this cluster does not know, beyond "
+                     "remote.after-delete: restore it, or run 'sp-backup delete {1} {0} all --yes'",
+                     entity, store.name)});
   for (const char* const verb : {"prune", "verify"})
     if (const std::string error = state_of(verb).error; !error.empty())
       facts.problems.push_back(

@@ -9,6 +9,7 @@
 #include "backup/volumecare/restore.h"
 #include "backup/volumecare/revert.h"
 #include "backup/volumecare/sections.h"
+#include "backup/volumecare/site_config.h"
 #include "backup/volumecare/standing.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/limits.h"
@@ -150,6 +151,13 @@ Status forget_points(Cluster& cluster, const Values& v) {
     if (!v.dry_run) SP_CHECK(cluster.change(keeper::purge_snapshots(points[i]->snapshots)));
     for (const care::Row& snapshot : points[i]->snapshots) told.names.push_back(snapshot.name);
   }
+  std::set<std::string> sites;
+  for (const care::Point* const point : points)
+    for (std::string& site : care::sites_in_tags(point->snapshots[0], api::site_tag::sent))
+      sites.insert(std::move(site));
+  if (all && !sites.empty())
+    warn(fmt::format("its copies at {} stay; 'sp-backup delete' removes those in a store",
+                     fmt::join(sites, ", ")));
   tell(cluster, v, chosen, told);
   return {};
 }

@@ -10,6 +10,7 @@ namespace sp::vcctl {
 
 struct Values {
   std::string action, file;  // of `config`
+  std::string site;          // of `end`
   std::string entity, point, reason, suffix = "-clone";
   std::optional<uint64_t> if_version, days;
   bool dry_run = false, yes = false, force = false, if_active = false;
@@ -26,6 +27,7 @@ Status release(Cluster& cluster, const Values& values);
 Status revert(Cluster& cluster, const Values& values);
 Status forget(Cluster& cluster, const Values& values);
 Status clone(Cluster& cluster, const Values& values);
+Status end(Cluster& cluster, const Values& values);
 
 bool wants_json(Cluster& cluster);
 void warn(const std::string& text);  // to standard error

@@ -1,0 +1,86 @@
+#include "tools/backup/choice.h"
+
+#include <fmt/format.h>
+
+#include "api/template_tag.h"
+#include "backup/stores/in_use.h"
+
+namespace sp::backup {
+
+namespace {
+
+using stores::StoredPoint;
+
+// Clusters that share a store can have different machines of one name, or one has a test copy.
+Status check_one_cluster(const stores::Catalogue& catalogue, const StoredPoint& latest) {
+  std::map<std::string, std::string> newest;
+  for (const StoredPoint& point : catalogue.points())
+    if (point.entity() == latest.entity()) newest[point.index->cluster()] = point.slot();
+  if (newest.size() == 1) return {};
+  std::string text =
+      fmt::format("several clusters have points of {}: give one of", latest.entity());
+  for (const auto& [cluster, slot] : newest)
+    text += fmt::format("\n  --cluster {}  (its latest point is {})", cluster, slot);
+  return Error(Code::invalid, text);
+}
+
+}  // namespace
+
+std::string volume_of(const stores::StoredSnapshot& snapshot) {
+  const std::string name = care::volume_name_of(snapshot.row());
+  return name.empty() ? "~" + care::volume_id_of(snapshot.row()) : name;
+}
+
+std::string tags_text(std::span<const stores::StoredSnapshot> snapshots) {
+  std::set<std::string> tags;
+  for (const stores::StoredSnapshot& snapshot : snapshots)
+    for (const auto& [name, value] : snapshot.tags)
+      if (!name.starts_with("vc-") && name != api::template_tag)
+        tags.insert(fmt::format("{}={}", name, value));
+  return fmt::format("{}", fmt::join(tags, ","));
+}
+
+Result<const StoredPoint*> point_meant(Session& session, stores::Catalogue& catalogue,
+                                       const Values& values, const std::string& own) {
+  if (values.entity.empty() || values.point == "all")
+    return Error(Code::invalid, "name one machine and one point: see 'sp-backup list'");
+  SP_CHECK(session.wait(catalogue.read({values.cluster, values.entity})));
+  const bool wants_latest = values.point.empty() || values.point == "latest";
+  const auto found = catalogue.find(values.entity, wants_latest ? "latest" : values.point);
+  // An older point must not pass for the latest one.
+  for (const stores::Catalogue::Unreadable& one : catalogue.unreadable()) {
+    if (!found.ok() && stores::is_withheld(one.why) && one.name.slot != values.point &&
+        !wants_latest)
+      continue;
+    if (!found.ok())
+      return Error(one.why.code(),
+                   fmt::format("{}; {}", found.error().message(), one.why.message()));
+    const StoredPoint& point = *found->front();
+    if (wants_latest && one.name.entity == point.name.entity &&
+        (one.name.serial > point.name.serial ||
+         (one.index != point.index && !stores::is_withheld(one.why))))
+      return Error(one.why.code(),
+                   fmt::format("{}; the newest point that can be read is {}: name it",
+                               one.why.message(), point.slot()));
+  }
+  if (!found.ok()) return found.error();
+  if (wants_latest && found->front()->index->cluster() != own)
+    SP_CHECK(check_one_cluster(catalogue, *found->front()));
+  return found->front();
+}
+
+Status while_in_use(Session& session, const StoredPoint& point,
+                    const std::function<Status()>& work) {
+  stores::UseMark mark(session.host(), point);
+  const Status marked = session.wait(mark.put());
+  if (!marked.ok())
+    fmt::print(stderr,
+               "sp-backup: a prune may delete this point meanwhile, because the store takes no "
+               "mark: {}\n",
+               marked.error().message());
+  Status outcome = work();
+  if (marked.ok()) session.wait(mark.remove());
+  return outcome;
+}
+
+}  // namespace sp::backup
