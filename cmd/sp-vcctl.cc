@@ -1,6 +1,6 @@
 // sp-vcctl: recovery points of virtual machines, by policies.
 //   sp-vcctl config show | edit | check [FILE] | set FILE
-//   sp-vcctl run | plan [ENTITY] | status [ENTITY] | take ENTITY
+//   sp-vcctl run | tier | plan [ENTITY] | status [ENTITY] | take ENTITY
 //   sp-vcctl hold | release | revert | clone | forget ENTITY POINT
 //   sp-vcctl end SITE [ENTITY]
 // Exit codes: sp(7); of `run` 4 when an entity got no point, 5 when the brake holds.
@@ -59,6 +59,9 @@ int main(int argc, char** argv) {
   change("run", "Take the recovery points that are due, and delete those that no policy keeps.",
          vcctl::run)
       .flag("--yes", v.yes, "Delete points even if the run would delete far more than usual.")
+      .flag("--if-active", v.if_active,
+            "Do nothing unless the management service of this node is the active one.");
+  change("tier", "Move older recovery points to the template that their policy names.", vcctl::tier)
       .flag("--if-active", v.if_active,
             "Do nothing unless the management service of this node is the active one.");
   change("take", "Take a recovery point immediately.", vcctl::take)

@@ -278,6 +278,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-vcctl status") printf '%s\n' --help --multicluster ;;
     "sp-vcctl plan") printf '%s\n' '--days=N' --help ;;
     "sp-vcctl run") printf '%s\n' --dry-run --help --if-active --yes ;;
+    "sp-vcctl tier") printf '%s\n' --dry-run --help --if-active ;;
     "sp-vcctl take") printf '%s\n' --dry-run --help '--hold=REASON' ;;
     "sp-vcctl hold") printf '%s\n' --dry-run --help ;;
     "sp-vcctl release") printf '%s\n' --dry-run --help ;;
@@ -340,7 +341,7 @@ _sp_verbs() { # command: its verbs
     sp-token) echo list whoami create update rotate revoke resume ;;
     sp-top) echo volumes disks servers nodes threads ;;
     sp-usage) echo volumes tag tenants templates ;;
-    sp-vcctl) echo config status plan run take hold release revert clone forget ;;
+    sp-vcctl) echo config status plan run tier take hold release revert clone forget ;;
     sp-volume) echo list show status space info create resize move rebase moving rename update freeze delete deleted undelete export import sparsify ;;
   esac
 }

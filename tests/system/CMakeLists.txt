@@ -4,7 +4,7 @@ target_link_libraries(attach_tool PRIVATE sp_attach)
 
 # sp_system(NAME SCRIPT argument...): each has ports of its own, as several run at the same time; all below 28800, which the cluster of upgrade_test.sh has, and
 # so below 32768, where those of clients begin.
-set(port 3100)
+set(port 2420)
 function(sp_system name script)
   sp_require_files(sp_system ${CMAKE_CURRENT_SOURCE_DIR} ${script}.sh)
   set_property(DIRECTORY APPEND PROPERTY SP_SCRIPTS ${script}.sh)
@@ -17,6 +17,9 @@ function(sp_system name script)
   math(EXPR next "${port} + 340")
   set(port ${next} PARENT_SCOPE)
 endfunction()
+
+sp_system(care_tier care_tier_test)
+sp_system(care_freeze care_freeze_test)
 
 # These need root, /dev/fuse, loop devices, fio, nbdcopy and qemu-utils; without them they fail and say what is missing.
 sp_system(attach_fuse_test attach_fuse_test $<TARGET_FILE:attach_tool>)

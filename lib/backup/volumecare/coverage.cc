@@ -18,7 +18,7 @@ const Row* last_protected_snapshot(const Estate& estate, const Row& volume) {
     for (const Point& point : *series) {
       const Row* const snapshot = point.of_volume(mark);
       if (!point.site.empty() || snapshot == nullptr || point.policy == no_policy) continue;
-      if (last == nullptr || snapshot->serial > last->serial) last = snapshot;
+      if (last == nullptr || order_of(*snapshot) > order_of(*last)) last = snapshot;
     }
   }
   return last;

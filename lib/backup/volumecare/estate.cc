@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/template_tag.h"
 #include "platform/base/limits.h"
 #include "platform/base/planted.h"
 #include "platform/base/units.h"
@@ -152,6 +153,47 @@ void split_mixed_instances(Estate& estate) {
   }
 }
 
+// After a revert a volume is on the lower tier until it has moved back. The policy of that template
+// must not apply to its points meanwhile.
+void find_returning(Estate& estate, std::vector<Row>& volumes, const std::vector<Row>& snapshots) {
+  std::set<std::string_view> tiers;
+  for (const Row& snapshot : snapshots)
+    if (snapshot.tags.contains(tag::home)) tiers.insert(snapshot.template_name);
+  if (tiers.empty()) return;
+  const auto bare = [](std::string_view name) {
+    return name.substr(name.starts_with('~') || name.starts_with('#') ? 1 : 0);
+  };
+  std::map<std::string_view, std::string> destinations;
+  for (const Row& volume : volumes)
+    if (volume.name.starts_with('~') && volume.tags.contains("copy-of"))
+      destinations[bare(volume.tag("copy-of"))] = volume.template_name;
+  for (Row& volume : volumes) {
+    const auto to = destinations.find(bare(volume.name));
+    if (to == destinations.end() || !tiers.contains(volume.template_name)) continue;
+    volume.template_name = to->second;
+    estate.returning.insert(volume.global_id);
+  }
+}
+
+// Returns whether the row is a copy for a lower tier.
+bool note_copy(Estate& estate, const Row& row) {
+  if (!row.tags.contains(tag::copy)) return false;
+  estate.copied_s = std::max(estate.copied_s, row.created_s);
+  return true;
+}
+
+void index_copies(Estate& estate, std::vector<Row> copies) {
+  std::set<uint64_t> members;
+  for (const auto& [id, series] : estate.points)
+    for (const Point& point : series)
+      for (const Row& snapshot : point.snapshots)
+        if (snapshot.tags.contains(tag::copy)) members.insert(snapshot.serial);
+  for (Row& copy : copies) {
+    std::string original(copy.tag(tag::copy));
+    if (!members.contains(copy.serial)) estate.copies.emplace(std::move(original), std::move(copy));
+  }
+}
+
 void index_points(Estate& estate) {
   for (const auto& [id, series] : estate.points)
     for (const Point& point : series)
@@ -203,8 +245,12 @@ const Policy* Estate::policy_of(const Entity& entity) const {
 
 Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snapshots) {
   Estate estate{.config = std::move(config), .rows = volumes.size() + snapshots.size()};
-  for (const Row& volume : volumes)
-    if (is_unfinished(volume)) estate.other_names.try_emplace(volume.name);
+  for (const Row& volume : volumes) {
+    if (!is_unfinished(volume)) continue;
+    estate.other_names.try_emplace(volume.name);
+    if (note_copy(estate, volume)) estate.landings.emplace(volume.tag(tag::copy), volume);
+  }
+  find_returning(estate, volumes, snapshots);
   std::erase_if(volumes, is_unfinished);
   std::vector<Membership> memberships = memberships_of(volumes, estate.config.groups);
   for (size_t i = 0; i < volumes.size(); ++i) {
@@ -221,7 +267,9 @@ Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snaps
     if (entity.problem.empty()) entity.policy = policy_name_of(estate.config, entity.volumes[0]);
     if (entity.problem.empty()) entity.problem = half_way(entity);
   }
+  std::vector<Row> copies;
   for (const Row& snapshot : snapshots) {
+    if (note_copy(estate, snapshot)) copies.push_back(snapshot);
     if (snapshot.name.find(name_middle) != std::string::npos)
       estate.point_names.insert(snapshot.name);
     else
@@ -230,6 +278,7 @@ Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snaps
   }
   estate.points = points_of(std::move(snapshots), today);
   index_points(estate);
+  if (!copies.empty()) index_copies(estate, std::move(copies));
   return estate;
 }
 
@@ -300,9 +349,12 @@ Take take_of(const Estate& estate, const Entity& entity, const std::string& labe
   };
   Take take{.slot = label};
   for (size_t n = 2; is_taken(take.slot); ++n) take.slot = fmt::format("{}.{}", label, n);
-  for (const Row& volume : entity.volumes)
-    take.items.push_back({volume.global_id, snapshot_name(volume, take.slot),
-                          snapshot_tags(entity, volume, take.slot, now_s)});
+  for (const Row& volume : entity.volumes) {
+    Tags tags = snapshot_tags(entity, volume, take.slot, now_s);
+    if (estate.returning.contains(volume.global_id))
+      tags[tag::home] = tags[std::string(api::template_tag)] = volume.template_name;
+    take.items.push_back({volume.global_id, snapshot_name(volume, take.slot), std::move(tags)});
+  }
   // It had another name while another machine had its label.
   const Series* before = estate.series(entity.name);
   for (const Row& volume : entity.volumes) {

@@ -47,6 +47,11 @@ struct Estate {
   std::set<std::string> point_names;      // of all snapshots, those that a point could want
   // Of all other snapshots, and of volumes that belong to no entity: tag::saves.
   std::map<std::string, std::string> other_names;
+  // Snapshots and unfinished volumes with tag::copy that are part of no point, by that tag.
+  std::multimap<std::string, Row> copies, landings;
+  int64_t copied_s = 0;  // when the last copy to a lower tier was begun or finished
+  // Volumes on their way back from a lower tier, by global id. Their rows name the destination.
+  std::set<std::string> returning;
   size_t rows = 0;  // volumes and snapshots, whosever
   // What tag::volume_at of some snapshots has to be, by their global ids. Empty: no tag.
   std::map<std::string, std::string> places;

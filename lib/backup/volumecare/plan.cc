@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "backup/volumecare/freezing.h"
+#include "backup/volumecare/tier_plan.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/planted.h"
 #include "platform/base/units.h"
@@ -90,6 +92,13 @@ bool has_outlived(const Estate& estate, const Series& series, const Now& now) {
   const auto span_s =
       series[0].site.empty() ? policy->after_delete_s : policy->remote_after_delete_s;
   return span_s && has_passed(now, *since_s, *span_s);
+}
+
+// Without it, the next point would go to the lower tier as a full copy.
+bool is_base_of_tier(const Estate& estate, const Series& series, const Point& point) {
+  if (!has_copy(estate, point)) return false;
+  const Policy* const policy = policy_for(estate, series, point);
+  return policy != nullptr && !policy->tier.empty() && !is_gone(estate, series);
 }
 
 // The parts of a machine can come together from two clusters, each with points of its own. Such
@@ -247,6 +256,7 @@ void plan_series(const Estate& estate, const Series& series, const Now& now, Pru
   // With each point that travels, a base is let go at one end and a delay ends at the other.
   const Policy* const policy = policy_for(estate, series, series[0]);
   size_t let_go = !series[0].site.empty() ? 1 : policy == nullptr ? 0 : policy->remotes.size();
+  if (series[0].site.empty() && policy != nullptr && !policy->tier.empty()) ++let_go;
   VolumeSet staying;
   for (size_t i = 0; i < series.size(); ++i)
     if (whys[i] != Why::none && series[i].whole()) staying.add(volumes_of(series[i]));
@@ -328,6 +338,10 @@ bool is_gone(const Estate& estate, const Series& series) {
          std::none_of(series.begin(), series.end(), lives);
 }
 
+const Policy* policy_of_series(const Estate& estate, const Series& series) {
+  return policy_for(estate, series, series[0]);
+}
+
 std::vector<Why> judge(const Estate& estate, const Series& series, const Now& now) {
   std::vector<Why> whys = has_outlived(estate, series, now)
                               ? std::vector<Why>(series.size(), Why::none)
@@ -335,6 +349,7 @@ std::vector<Why> judge(const Estate& estate, const Series& series, const Now& no
   for (size_t i = 0; i < series.size(); ++i) {
     if (series[i].has_tag(tag::hold)) whys[i] = Why::held;
     if (whys[i] == Why::none) whys[i] = pin_of(estate, series[i], now);
+    if (whys[i] == Why::none && is_base_of_tier(estate, series, series[i])) whys[i] = Why::base;
   }
   return whys;
 }
@@ -365,6 +380,8 @@ std::vector<Problem> problems_of(const Estate& estate) {
                                                "says what is kept here",
                                                id.site, policy)});
   }
+  std::ranges::move(tier_problems_of(estate), std::back_inserter(problems));
+  std::ranges::move(hook_problems_of(estate), std::back_inserter(problems));
   return problems;
 }
 

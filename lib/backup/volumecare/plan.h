@@ -36,6 +36,9 @@ void assume_taken(Estate& estate, int64_t host_s);
 // Whether none of the volumes of a series exists any more, here or by a plan.
 bool is_gone(const Estate& estate, const Series& series);
 
+// The policy that decides about the newest point of a series; null: none does.
+const Policy* policy_of_series(const Estate& estate, const Series& series);
+
 // One answer for each point of the series.
 std::vector<Why> judge(const Estate& estate, const Series& series, const Now& now);
 
@@ -65,7 +68,8 @@ Pruning plan_pruning(const Estate& estate, const Now& now);
 struct Problem {
   std::string entity, text;
 };
-// Entities that get no points, and points that nothing ever deletes, by mistake.
+// Entities that get no points, and points that nothing ever deletes, by mistake. Also freeze hooks
+// that have failed, and points that do not reach their lower tier.
 std::vector<Problem> problems_of(const Estate& estate);
 
 }  // namespace sp::care

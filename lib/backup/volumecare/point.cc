@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "api/template_tag.h"
 #include "platform/base/planted.h"
 #include "platform/base/units.h"
 
@@ -39,7 +40,8 @@ std::string site_of(const Row& snapshot) {
 // The id of the cluster that has taken the snapshot, or the original of a copy. Two members of a
 // system can take points with the same tags in one second.
 std::string cluster_of_origin(const Row& snapshot) {
-  const std::string_view origin = snapshot.tag(tag::origin);
+  const std::string_view origin =
+      snapshot.tag(snapshot.tags.contains(tag::origin) ? tag::origin : tag::copy);
   const std::string_view id =
       origin.empty() ? snapshot.global_id : origin.substr(0, origin.rfind('.'));
   return std::string(id.substr(0, id.rfind('.') + 1));
@@ -58,8 +60,18 @@ void sort_snapshots(Point& point) {
     rows.erase(std::unique(rows.begin(), rows.end(), same_volume), rows.end());
   for (const Row& row : rows) {
     point.arrived_s = std::max(point.arrived_s, row.created_s);
-    point.serial = std::max(point.serial, row.serial);
+    point.serial = std::max(point.serial, order_of(row));
   }
+}
+
+// A move to another member gives new serials, and higher ones to the snapshots on a lower tier than
+// to newer points. So the time decides among the points that have come with such snapshots.
+void sort_moved_points(Series::iterator begin, Series::iterator end) {
+  const auto has_moved = [](const Row& row) {
+    return row.tags.contains(tag::order) && order_of(row) == row.serial;
+  };
+  while (end != begin && std::ranges::none_of((end - 1)->snapshots, has_moved)) --end;
+  std::stable_sort(begin, end, [](const Point& a, const Point& b) { return a.time_s < b.time_s; });
 }
 
 // Given oldest first, by time.
@@ -69,6 +81,7 @@ void sort_points(Series& series) {
   if (!SP_PLANTED_BUG(care_orders_by_clock))
     std::sort(fetched, series.end(),
               [](const Point& a, const Point& b) { return a.serial < b.serial; });
+  sort_moved_points(fetched, series.end());
   std::reverse(series.begin(), series.end());
 }
 
@@ -149,6 +162,15 @@ VolumeMark mark_of_snapshot(const Row& snapshot) {
       mark.born_s == 0 && taken_s != 0)
     mark.seen_s = taken_s;
   return mark;
+}
+
+uint64_t order_of(const Row& snapshot) {
+  const std::string_view text = snapshot.tag(tag::order);
+  const size_t colon = text.find(':');
+  if (colon == text.npos || text.substr(colon + 1) != std::to_string(snapshot.serial))
+    return snapshot.serial;
+  const auto first = parse_number(text.substr(0, colon), snapshot.serial);
+  return first.ok() ? *first : snapshot.serial;
 }
 
 std::string entity_of(const Row& volume, const std::vector<std::string>& groups) {
@@ -326,6 +348,7 @@ Tags volume_tags_of(const Row& snapshot) {
   for (const char* own : {tag::entity, tag::slot, tag::time, tag::of, tag::volume, tag::name,
                           tag::limits, tag::last, tag::had_id, map::owner_tag})
     tags.erase(own);
+  if (snapshot.tags.contains(tag::home)) tags.erase(std::string(api::template_tag));
   tags.insert_or_assign(tag::id, std::string(snapshot.tag(tag::volume)));
   return tags;
 }

@@ -50,6 +50,10 @@ constexpr char hold[] = "sp-hold";        // somebody wants it to stay; the valu
 constexpr char gone[] = "sp-gone";        // since when its entity has no volume: seconds since 1970
 constexpr char leftover[] = "sp-leftover";    // retention has deleted a newer point of its series
 constexpr char volume_at[] = "sp-volume-at";  // where its volume was found: whereabouts.h
+// Of snapshots on a lower tier (tier_plan.h).
+constexpr char copy[] = "sp-copy";    // "GLOBALID.SECONDS" of the snapshot whose content it has
+constexpr char order[] = "sp-order";  // "SERIAL:SERIAL" of that snapshot and of this one
+constexpr char home[] = "sp-home";    // the template to which its volume belongs
 }  // namespace tag
 
 // Stands for the site of points that 'sp-snap receive' of version 0.1.0 has copied with their tags.
@@ -106,6 +110,8 @@ Row row_of(const Value& value) {
 std::string_view key_of(const Row& volume);
 VolumeMark mark_of_volume(const Row& volume);
 VolumeMark mark_of_snapshot(const Row& snapshot);  // of a point
+// Its serial, or that of the snapshot whose place it has taken on a lower tier.
+uint64_t order_of(const Row& snapshot);
 
 // Entities are written "cvm=UUID", "nvm=12+nloc=0", or "volume=KEY". `groups`: {"cvm", "nvm+nloc"};
 // the first whose first tag the volume has counts. Several machines can have it: see identity.h.
@@ -120,7 +126,7 @@ struct Point {
   std::string slot, policy;
   int64_t time_s = 0;          // by the cluster that took it
   int64_t arrived_s = 0;       // of its last snapshot, by this cluster
-  uint64_t serial = 0;         // the highest of its snapshots
+  uint64_t serial = 0;         // the highest order_of() its snapshots
   uint32_t of = 0;             // snapshots that it should have
   std::vector<Row> snapshots;  // by tag::volume
   bool earlier = false;        // another machine has had the name of its entity since

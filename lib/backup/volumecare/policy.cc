@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/fields.h"
 #include "backup/volumecare/sections.h"
 #include "backup/volumecare/times.h"
 
@@ -12,6 +13,8 @@ namespace sp::care {
 namespace {
 
 constexpr int64_t every_s_min = 300;
+constexpr int64_t tier_after_s_default = 86400;
+constexpr int64_t freeze_timeout_s_max = 120;  // TimeoutStopSec of sp-vcctl.service relies on it
 constexpr uint64_t kept_max = 100'000;
 constexpr std::array<const char*, 5> period_keys = {"hourly", "daily", "weekly", "monthly",
                                                     "yearly"};
@@ -81,6 +84,34 @@ Rules read_rules(Keys& keys, const std::string& prefix, Rules rules) {
   return rules;
 }
 
+void read_tier(Keys& keys, Policy& policy) {
+  policy.tier = keys.text("tier").value_or("");
+  const auto after_s = keys.seconds("tier-after");
+  if (policy.tier.empty()) {
+    if (after_s) keys.fault("tier-after", "add 'tier = TEMPLATE', which says where points go");
+    return;
+  }
+  if (!api::check_name(api::NameKind::template_, policy.tier).empty())
+    keys.fault("tier", in_quotes(policy.tier) + " is not the name of a template");
+  policy.tier_after_s = after_s.value_or(tier_after_s_default);
+}
+
+void read_freeze(Keys& keys, Policy& policy) {
+  policy.freeze = keys.text("freeze").value_or("");
+  const auto timeout_s = keys.seconds("freeze-timeout", 1);
+  if (policy.freeze.empty()) {
+    if (timeout_s) keys.fault("freeze-timeout", "add 'freeze = NAME', which names the hook");
+    return;
+  }
+  if (!is_hook_name(policy.freeze))
+    keys.fault("freeze", in_quotes(policy.freeze) +
+                             " is not the name of a program in the directory freeze/ beside "
+                             "sp.toml: put it there, and give its name alone");
+  if (timeout_s > freeze_timeout_s_max)
+    keys.fault("freeze-timeout", "at most 2m, because the virtual machine hangs meanwhile");
+  policy.freeze_timeout_s = timeout_s.value_or(freeze_timeout_s_default);
+}
+
 Policy read_policy(Keys& keys, const Config& config, const std::vector<std::string>& remotes) {
   Policy policy;
   if (keys.one_of("mode", "keep no") == "no") return policy;
@@ -96,6 +127,8 @@ Policy read_policy(Keys& keys, const Config& config, const std::vector<std::stri
   policy.objective_s = keys.seconds("objective", policy.every_s).value_or(2 * policy.every_s);
   policy.after_delete_s = keys.seconds("after-delete");
   policy.remote_after_delete_s = keys.seconds("remote.after-delete");
+  read_tier(keys, policy);
+  read_freeze(keys, policy);
   return policy;
 }
 
@@ -156,6 +189,23 @@ Result<Config> parse_config(std::string_view text, std::string_view file) {
        [&](Keys& keys, const Section& section) { read_template(keys, section.name, config); });
   SP_CHECK(faults.status(file));
   return config;
+}
+
+Status check_level(const Config& config, uint32_t feature_level) {
+  for (const auto& [name, policy] : config.policies)
+    if (feature_level < level_of_tiers && !(policy.tier.empty() && policy.freeze.empty()))
+      return Error(Code::refused,
+                   fmt::format("[policy:{}]: the key {} needs feature level {}, and the cluster "
+                               "has {}: upgrade all nodes, then run 'sp-node raise-level {}'",
+                               name, policy.tier.empty() ? "freeze" : "tier", level_of_tiers,
+                               feature_level, level_of_tiers));
+  return {};
+}
+
+bool is_hook_name(std::string_view name) {
+  std::string plain(name);
+  std::ranges::replace(plain, '.', '_');
+  return is_plain_name(plain) && name[0] != '.';
 }
 
 std::vector<std::string> doubts_of(const Config& config) {

@@ -16,6 +16,9 @@ namespace sp::care {
 // Where the file is in the key-value store.
 constexpr char config_bucket[] = "volumecare", config_key[] = "config";
 constexpr char no_policy[] = "no";  // is always there, and takes nothing
+// Older programs refuse the keys of tiers and hooks, and put moved points in the wrong order.
+constexpr uint32_t level_of_tiers = 11;
+constexpr int64_t freeze_timeout_s_default = 30;
 
 struct Rules {
   uint32_t last = 0;                  // points
@@ -31,6 +34,10 @@ struct Policy {
   int64_t objective_s = 0;                       // the newest point there is not to be older
   std::optional<int64_t> after_delete_s;         // nothing: points outlive their volumes for good
   std::optional<int64_t> remote_after_delete_s;  // the same where its points are received
+  std::string tier;                              // the template for older points; empty: none
+  int64_t tier_after_s = 0;                      // the age at which they move there
+  std::string freeze;                            // the name of the freeze hook; empty: none
+  int64_t freeze_timeout_s = 0;                  // for each of freezing, staying frozen and thawing
   bool operator==(const Policy&) const = default;
 };
 
@@ -47,6 +54,10 @@ struct Config {
 
 // Code::invalid: all faults, each with `file` and its line.
 Result<Config> parse_config(std::string_view text, std::string_view file);
+// Code::refused: the cluster has too low a feature level for these policies.
+Status check_level(const Config& config, uint32_t feature_level);
+// No command and no path: whoever may write the policies must not get a shell by that.
+bool is_hook_name(std::string_view name);
 // Settings that are valid, throw points away, and are hardly meant.
 std::vector<std::string> doubts_of(const Config& config);
 

@@ -58,7 +58,21 @@ Task<Result<std::string>> Restorer::clone(care::Row snapshot, std::string name, 
                            .limits = limits_in_tag(snapshot),
                            .tags = {tags.begin(), tags.end()}};
   if (!tenant.empty()) create.tenant = tenant;
+  // Only a volume that takes the place of the original needs a copy on the original's template.
+  const std::string home(snapshot.tag(care::tag::home));
+  const bool returns = !home.empty() && tags.contains(care::tag::id);
+  if (!home.empty() && !returns) create.placement.template_name = snapshot.template_name;
   SP_AWAIT_VALUE(auto made, session_.client.call(create));
+  if (!made.ok() && returns &&
+      (made.error().code() == Code::not_found || made.error().code() == Code::refused)) {
+    const std::string why = made.error().message();
+    create.placement.template_name = snapshot.template_name;
+    SP_AWAIT_VALUE(made, session_.client.call(create));
+    if (made.ok())
+      session_.warn(fmt::format(
+          "volume {} is restored on template '{}', and not on '{}' ({}); see 'sp-volume move'",
+          made->name, snapshot.template_name, home, why));
+  }
   if (!made.ok() && made.error().reason() == Reason::level_too_low && !create.limits.empty()) {
     session_.warn(fmt::format("{} is restored without its limits: they need a higher feature level",
                               snapshot.name));

@@ -203,9 +203,15 @@ class Reverting {
       const std::string id = row.elements().at(0)["globalId"].text_or_empty();
       SP_AWAIT_CHECK(session_.change(api::VolumeRevert{"~" + item.volume_id, "~" + id}));
     }
-    for (; !made_.empty(); made_.pop_back())
-      SP_AWAIT_CHECK(
-          session_.change(api::VolumeDelete{.volume = "~" + made_.back().new_id, .now = true}));
+    for (; !made_.empty(); made_.pop_back()) {
+      const std::string volume = "~" + made_.back().new_id;
+      SP_AWAIT_VALUE(const Status deleted,
+                     session_.change(api::VolumeDelete{.volume = volume, .now = true}));
+      if (deleted.ok()) continue;
+      // It may be on its way back from a lower tier.
+      SP_AWAIT_CHECK(session_.change(api::SpVolumeMoveCancel{volume}));
+      SP_AWAIT_CHECK(session_.change(api::VolumeDelete{.volume = volume, .now = true}));
+    }
     SP_AWAIT_RETURN(mark(""));
   }
 

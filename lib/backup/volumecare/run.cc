@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "backup/volumecare/coverage.h"
+#include "backup/volumecare/freezing.h"
 #include "backup/volumecare/requests.h"
 
 namespace sp::keeper {
@@ -34,6 +35,8 @@ struct Run {
   Task<Status> refresh_view();
   Task<Result<Status>> change(api::EncodedCall call);
   Task<Status> take_points(std::vector<const care::Entity*> due);
+  Task<Result<MaybeTaken>> take_one(const care::Entity* entity, care::Tags more);
+  Task<Status> run_hooks(std::vector<HookJob> jobs);
   Task<Status> prune();
   void note(const std::string& entity, std::string text) {
     report.problems.push_back({care::shown_entity(view.estate, entity), std::move(text)});
@@ -45,18 +48,20 @@ struct Run {
   Lock lock{client, process};
   Report report{};
   View view{};
+  size_t stuck = 0;                 // points that could not be taken just now
+  ptrdiff_t standing_problems = 0;  // the first ones of the report, which follow from the view
 };
 
 Task<Status> Run::take_and_prune() {
   SP_AWAIT_CHECK(lock.take(options.patience));
   SP_AWAIT_CHECK(refresh_view());
   if (!view.configured) co_return {};
-  for (care::Problem& problem : care::problems_of(view.estate))
-    note(problem.entity, std::move(problem.text));
-  report.splits = care::splits_of(view.estate);
-  const auto due = care::due_entities(view.estate, view.now.host_s);
-  if (!due.empty()) {
+  std::vector<const care::Entity*> due = care::due_entities(view.estate, view.now.host_s);
+  const HookJobs jobs = options.hooks == nullptr ? HookJobs() : take_hook_jobs(view.estate, due);
+  if (!due.empty() || !jobs.urgent.empty() || !jobs.others.empty()) {
+    SP_AWAIT_CHECK(run_hooks(jobs.urgent));
     SP_AWAIT_CHECK(take_points(due));
+    SP_AWAIT_CHECK(run_hooks(jobs.others));
     SP_AWAIT_CHECK(refresh_view());
     if (!view.configured) co_return {};
   }
@@ -67,6 +72,15 @@ Task<Status> Run::refresh_view() {
   view = {};
   SP_AWAIT(view, look(client, process, std::nullopt));
   report.rows = view.estate.rows;
+  // A new point may have ended a problem, or have shown one.
+  report.problems.erase(report.problems.begin(), report.problems.begin() + standing_problems);
+  std::vector<care::Problem> found;
+  if (view.configured) found = care::problems_of(view.estate);
+  for (care::Problem& problem : found)
+    problem.entity = care::shown_entity(view.estate, problem.entity);
+  standing_problems = std::ssize(found);
+  report.problems.insert(report.problems.begin(), found.begin(), found.end());
+  if (view.configured) report.splits = care::splits_of(view.estate);
   co_return {};
 }
 
@@ -78,32 +92,48 @@ Task<Result<Status>> Run::change(api::EncodedCall call) {
   co_return answer.ok() ? Status() : Status(answer.error());
 }
 
+Task<Result<MaybeTaken>> Run::take_one(const care::Entity* entity, care::Tags more) {
+  if (stuck == stuck_takes_max) {
+    note(entity->name, "no point was taken, as too many others could not be: see 'sp-status'");
+    co_return MaybeTaken();
+  }
+  care::Take take = care::scheduled_take(view.estate, *entity, process.wall_ms() / 1000);
+  SP_AWAIT(const Status taken, change(api::encode_call(take_point(take, more))));
+  if (taken.ok()) {
+    report.taken.push_back({care::shown_entity(view.estate, entity->name), "", take.slot});
+    co_return MaybeTaken(std::move(take));
+  }
+  const Code code = taken.error().code();
+  // Another run was faster, or a volume was deleted meanwhile: the next run sees what is so.
+  if (code != Code::exists && code != Code::not_found)
+    note(entity->name, "its point: " + taken.error().message());
+  if (code == Code::transient || code == Code::timed_out) ++stuck;
+  co_return MaybeTaken();
+}
+
 Task<Status> Run::take_points(std::vector<const care::Entity*> due) {
-  size_t stuck = 0;
   io::Instant next_take = process.now();
   for (auto at = due.begin(); at != due.end(); ++at) {
-    const care::Entity& entity = **at;
-    if (stuck == stuck_takes_max) {
-      note(entity.name, "no point was taken, as too many others could not be: see 'sp-status'");
-      continue;
-    }
-    if (process.now() < next_take) SP_AWAIT_DONE(process.pause(next_take - process.now()));
+    if (stuck < stuck_takes_max && process.now() < next_take)
+      SP_AWAIT_DONE(process.pause(next_take - process.now()));
     next_take = process.now() + io::Duration(std::chrono::seconds(1)) / view.estate.config.pace;
-    const care::Take take = care::scheduled_take(view.estate, entity, process.wall_ms() / 1000);
-    SP_AWAIT(const Status taken, change(api::encode_call(take_point(take))));
-    if (taken.ok()) {
-      report.taken.push_back({care::shown_entity(view.estate, entity.name), "", take.slot});
-      continue;
-    }
-    const Code code = taken.error().code();
-    // Another run was faster, or a volume was deleted meanwhile: the next run sees what is so.
-    if (code == Code::exists || code == Code::not_found) continue;
-    note(entity.name, "its point: " + taken.error().message());
-    if (code != Code::transient && code != Code::timed_out) continue;
+    const bool was_stuck = stuck != 0;
+    SP_AWAIT_CHECK(take_one(*at, {}));
     // Those that are stuck are the longest overdue, run after run: the others must get their turn.
-    if (stuck++ == 0) std::reverse(at + 1, due.end());
+    if (!was_stuck && stuck != 0) std::reverse(at + 1, due.end());
   }
   co_return {};
+}
+
+Task<Status> Run::run_hooks(std::vector<HookJob> jobs) {
+  if (jobs.empty()) return Status();
+  stuck = 0;
+  const Session session{client, [this] { return lock.renew(); }, nullptr};
+  const TakePoint take = [this](const care::Entity* entity, care::Tags more) {
+    return take_one(entity, std::move(more));
+  };
+  return take_with_hooks(session, process, *options.hooks, std::move(jobs), take,
+                         view.estate.config.pace);
 }
 
 // What has changed meanwhile, or is gone, is left to the next run.

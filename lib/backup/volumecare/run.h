@@ -20,9 +20,12 @@ constexpr char last_run_key[] = "last";
 // So many points that cannot be taken just now end the taking: each costs a whole timeout.
 constexpr size_t stuck_takes_max = 10;
 
+class Hooks;
+
 struct RunOptions {
   io::Duration patience{};  // for the lock
   bool past_brake = false;
+  Hooks* hooks = nullptr;  // null: points are taken without freeze hooks
 };
 
 struct Report {

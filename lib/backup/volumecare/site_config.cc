@@ -6,6 +6,7 @@
 #include <cctype>
 
 #include "api/fields.h"
+#include "backup/volumecare/point.h"
 #include "platform/base/units.h"
 
 namespace sp::api {
@@ -211,6 +212,10 @@ std::string_view tag_of(const map::Volume& row, const std::string& key) {
 std::string identity_of(const map::Map& map, const map::Volume& snapshot) {
   const std::string_view origin = tag_of(snapshot, site_tag::origin);
   if (!origin.empty()) return std::string(origin);
+  // Sites and stores know a recovery point on a lower tier as the one that they have.
+  if (snapshot.tags.contains(care::tag::order))
+    if (const std::string_view first = tag_of(snapshot, care::tag::copy); is_identity(first))
+      return std::string(first);
   return fmt::format("{}.{}", global_id(map, snapshot.id),
                      std::max<int64_t>(snapshot.created_ms, 0) / 1000);
 }

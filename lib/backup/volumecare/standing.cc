@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "api/fields.h"
 #include "backup/volumecare/sections.h"
 
 namespace sp::care {
@@ -48,8 +49,11 @@ std::map<std::string, Standing> standings_of(const Estate& estate, const Now& no
       if (wanted(id.entity) || is_former(series[i]))
         all[wanted(id.entity) ? id.entity : chosen].points.push_back({&series[i], whys[i]});
   }
-  for (Problem& problem : problems_of(estate))
-    if (wanted(problem.entity)) all[problem.entity].problem = std::move(problem.text);
+  for (const Problem& problem : problems_of(estate)) {
+    if (!wanted(problem.entity)) continue;
+    std::string& text = all[problem.entity].problem;
+    text += (text.empty() ? "" : "; ") + problem.text;
+  }
   for (auto& [name, standing] : all) {
     const auto rank = [&entity = name](const KeptPoint& kept) {
       return std::tuple(!kept.point->earlier, kept.point->entity == entity,
@@ -78,10 +82,20 @@ std::string reason_tag(std::string_view reason) {
   return text;
 }
 
+std::string short_reason_tag(std::string_view reason) {
+  reason = reason.substr(0, api::given_name_bytes_max);
+  while (reason_tag(reason).size() > api::given_name_bytes_max) reason.remove_suffix(1);
+  return reason_tag(reason);
+}
+
 std::string reason_of(const Point& point) {
   std::string_view text;
   for (const Row& snapshot : point.snapshots)
     if (text.empty()) text = snapshot.tag(tag::hold);
+  return reason_from_tag(text);
+}
+
+std::string reason_from_tag(std::string_view text) {
   std::string reason;
   for (size_t i = 0; i < text.size(); ++i) {
     unsigned char byte = 0;

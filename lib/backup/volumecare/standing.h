@@ -30,5 +30,7 @@ std::map<std::string, Standing> standings_of(const Estate& estate, const Now& no
 // Why a point is held, in the characters of a tag, and back.
 std::string reason_tag(std::string_view reason);
 std::string reason_of(const Point& point);
+std::string reason_from_tag(std::string_view text);
+std::string short_reason_tag(std::string_view reason);  // cut to what a tag can hold
 
 }  // namespace sp::care

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/global_id.h"
 #include "cluster/map/owner.h"
 #include "cluster/map/tenant_rules.h"
 #include "consensus/state/apply.h"
@@ -35,6 +36,15 @@ bool is_earlier_point(const Volume& snapshot, const Volume& volume) {
   };
   return volume.tags.contains("vc-id") && tag(snapshot, "vc-volume") == tag(volume, "vc-id") &&
          tag(snapshot, "vc-born") == tag(volume, "vc-born");
+}
+
+// A recovery point of the volume on a lower tier (backup/volumecare/tier_plan.h).
+bool is_moved_point(const Map& map, const Volume& snapshot, const Volume& volume) {
+  constexpr uint32_t level_of_tiers = 11;
+  if (map.cluster.feature_level < level_of_tiers || !snapshot.tags.contains("sp-copy"))
+    return false;
+  const auto key = snapshot.tags.find("vc-volume");
+  return key != snapshot.tags.end() && key->second == global_id_text(map, volume.id);
 }
 
 void take_from_other_tenants(Draft& draft, const std::vector<VolumeId>& family,
@@ -126,7 +136,9 @@ Status apply_one(Draft& draft, const SetVolumeTenant& command) {
   std::vector<VolumeId> family{volume->id};
   for (const auto& [id, lineage] : draft.map().lineages) {
     if (!lineage.frozen) continue;
-    if (lineage.source != volume->id && !is_earlier_point(*draft.find<Volume>(id), *volume))
+    const Volume& snapshot = *draft.find<Volume>(id);
+    if (lineage.source != volume->id && !is_earlier_point(snapshot, *volume) &&
+        !is_moved_point(draft.map(), snapshot, *volume))
       continue;
     const Move* const move = move_that_needs(draft.map(), id);
     const bool is_temporary = move != nullptr && move->parent != id;

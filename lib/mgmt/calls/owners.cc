@@ -61,11 +61,14 @@ Step::Reply answer_tenant(Core& core, ClusterId, TenantStep question) {
 std::vector<VolumeId> rows_that_change_owner(const map::Map& map, const map::Volume& volume) {
   std::vector<VolumeId> rows{volume.id};
   const std::string_view earlier = tag_of(volume, care::tag::id);
+  const std::string own_id = global_id(map, volume.id);
   for (const auto& [id, lineage] : map.lineages) {
     if (!lineage.frozen || !is_shown(map, id) || map.volumes.at(id).tenant != volume.tenant)
       continue;
-    if (lineage.source == volume.id ||
-        (!earlier.empty() && tag_of(map.volumes.at(id), care::tag::volume) == earlier))
+    const map::Volume& snapshot = map.volumes.at(id);
+    const std::string_view key = tag_of(snapshot, care::tag::volume);
+    if (lineage.source == volume.id || (!earlier.empty() && key == earlier) ||
+        (key == own_id && snapshot.tags.contains(care::tag::copy)))
       rows.push_back(id);
   }
   return rows;

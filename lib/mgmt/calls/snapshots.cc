@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "api/calls/snapshots.h"
-#include "backup/volumecare/point.h"
+#include "backup/volumecare/estate.h"
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/replica_rules.h"
 #include "cluster/map/tenant_rules.h"
@@ -207,8 +207,12 @@ map::Command revert_command(Context& context, const map::Volume& volume,
   const map::Map& map = context.map();
   const bool apart = volume.root != snapshot.root || volume.group != snapshot.group;
   const bool moves = map.moves.contains(volume.id);
-  const bool across =
-      context.careful() ? apart && !moves && is_snapshot_of(map, snapshot, volume) : apart || moves;
+  // A revert to a lower tier begins a move. VolumeCare must be able to undo or repeat that revert.
+  const bool is_by_care = volume.tags.contains(care::tag::reverting) &&
+                          map.cluster.feature_level >= care::level_of_tiers;
+  const bool across = context.careful()
+                          ? (moves ? is_by_care : apart) && is_snapshot_of(map, snapshot, volume)
+                          : apart || moves;
   if (across && map.cluster.feature_level >= map::level_of_clouds)
     return map::RevertAcross{volume.id, snapshot.id, context.time_ms()};
   return map::RevertVolume{volume.id, snapshot.id};

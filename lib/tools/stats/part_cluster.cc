@@ -101,7 +101,7 @@ bool is_tag_of_points(std::string_view key) {
       care::tag::entity, care::tag::slot, care::tag::time,   care::tag::of,   care::tag::volume,
       care::tag::name,   care::tag::gone, care::tag::origin, care::tag::born, care::tag::limits};
   return std::ranges::count(tags, key) > 0 || key.starts_with(care::tag::base) ||
-         key == care::tag::by_tag;
+         key == care::tag::by_tag || key == care::tag::copy || key == care::tag::order;
 }
 
 void add_space(Samples& out, const Labels& labels, const api::Value& volume) {

@@ -8,6 +8,7 @@
 #include "backup/volumecare/sections.h"
 #include "tools/cli/nearest_word.h"
 #include "tools/vcctl/files.h"
+#include "tools/vcctl/guarded_hooks.h"
 #include "tools/vcctl/verbs.h"
 
 namespace sp::vcctl {
@@ -84,6 +85,25 @@ Result<std::vector<std::string>> warnings_of(Cluster& cluster, const keeper::Vie
   return warnings;
 }
 
+// Of the keys tier and freeze.
+Status add_missing_targets(Cluster& cluster, const care::Config& config,
+                           std::vector<std::string>& warnings) {
+  SP_TRY(const api::Value templates, cluster.get("VolumeTemplatesList"));
+  for (const auto& [name, policy] : config.policies) {
+    const auto is_tier = [&tier = policy.tier](const api::Value& row) {
+      return row["name"].text_or_empty() == tier;
+    };
+    if (!policy.tier.empty() && std::ranges::none_of(templates.elements(), is_tier))
+      warnings.push_back(fmt::format("policy {} moves points to {}, which is no template yet", name,
+                                     care::in_quotes(policy.tier)));
+    if (policy.freeze.empty()) continue;
+    if (const auto path = GuardedHooks(cluster.remote()).find(policy.freeze); !path.ok())
+      warnings.push_back(fmt::format("policy {}: its freeze hook {}: each management node needs it",
+                                     name, path.error().message()));
+  }
+  return {};
+}
+
 struct Checked {
   std::vector<care::Demand> demands;
   std::vector<std::string> warnings;
@@ -91,10 +111,13 @@ struct Checked {
 
 Result<Checked> check_text(Cluster& cluster, const std::string& text, const std::string& file) {
   SP_TRY(care::Config parsed, care::parse_config(text, file));
+  SP_TRY(const uint32_t level, feature_level(cluster));
+  SP_CHECK(care::check_level(parsed, level));
   SP_TRY(const keeper::View view, cluster.look(std::move(parsed)));
   SP_TRY(const uint64_t store_bytes, store_bytes_with(cluster, text));
   Checked checked{care::demands_of(view.estate, store_bytes)};
   SP_TRY(checked.warnings, warnings_of(cluster, view));
+  SP_CHECK(add_missing_targets(cluster, view.estate.config, checked.warnings));
   for (const care::Demand& demand : checked.demands)
     if (demand.near() && !demand.exceeded())
       checked.warnings.push_back(fmt::format("there will be {} {}, near the limit of {}",
@@ -168,6 +191,11 @@ Status edit_config(Cluster& cluster, const Values& v, const Bucket& stored) {
 }
 
 }  // namespace
+
+Result<uint32_t> feature_level(Cluster& cluster) {
+  SP_TRY(const api::Value status, cluster.get("SpStatus"));
+  return static_cast<uint32_t>(status["cluster"]["featureLevel"].integer_or_zero());
+}
 
 Status check_config_words(const Values& v) {
   const bool stores = v.action == "set" || v.action == "edit";

@@ -13,6 +13,7 @@
 #include "backup/volumecare/standing.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/limits.h"
+#include "tools/vcctl/guarded_hooks.h"
 #include "tools/vcctl/verbs.h"
 
 namespace sp::vcctl {
@@ -93,6 +94,28 @@ Status set_hold(Cluster& cluster, const Values& v, const std::string& value) {
     return {};
   };
   return v.dry_run ? work() : cluster.locked(work);
+}
+
+// Under the lock, or a run would take the machine for one that was left frozen.
+Result<care::Take> take_frozen(Cluster& cluster, const Chosen& chosen, const care::Policy& policy,
+                               const care::Tags& more) {
+  care::Take taken;
+  const keeper::TakePoint take = [&](const care::Entity* entity,
+                                     care::Tags tags) -> Task<Result<keeper::MaybeTaken>> {
+    tags.insert(more.begin(), more.end());
+    const auto point = cluster.take_now(chosen.view, *entity, tags);
+    if (!point.ok()) return point.error();
+    taken = *point;
+    return Result<keeper::MaybeTaken>(keeper::MaybeTaken(taken));
+  };
+  GuardedHooks hooks(cluster.remote());
+  keeper::Session session = cluster.session();
+  session.warn = [&chosen](const std::string& text) { warn(chosen.shown + ": " + text); };
+  const std::vector<keeper::HookJob> jobs{
+      {chosen.alive, policy.freeze, policy.freeze_timeout_s, true}};
+  SP_CHECK(cluster.locked(
+      [&] { return keeper::take_with_hooks(session, cluster, hooks, jobs, take, 1).take(); }));
+  return taken;
 }
 
 Status check_forgettable(const Chosen& chosen, const care::Point& point) {
@@ -177,9 +200,15 @@ Status take(Cluster& cluster, const Values& v) {
   if (!chosen.alive->problem.empty())
     return Error(Code::transient, chosen.shown + ": " + chosen.alive->problem);
   const int64_t now_s = chosen.view.now.host_s;
-  SP_TRY(const care::Take taken, v.dry_run ? care::take_of(chosen.view.estate, *chosen.alive,
-                                                           care::second_label(now_s), now_s)
-                                           : cluster.take_now(chosen.view, *chosen.alive, more));
+  const care::Policy* const policy = chosen.view.estate.policy_of(*chosen.alive);
+  care::Take taken;
+  if (v.dry_run) {
+    taken = care::take_of(chosen.view.estate, *chosen.alive, care::second_label(now_s), now_s);
+  } else if (policy != nullptr && !policy->freeze.empty()) {
+    SP_TRY(taken, take_frozen(cluster, chosen, *policy, more));
+  } else {
+    SP_TRY(taken, cluster.take_now(chosen.view, *chosen.alive, more));
+  }
   Told told{"taken", now_s, taken.slot};
   for (const care::Take::Item& item : taken.items) told.names.push_back(item.name);
   tell(cluster, v, chosen, told);

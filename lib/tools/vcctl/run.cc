@@ -8,18 +8,12 @@
 #include "backup/volumecare/lookup.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/limits.h"
+#include "tools/vcctl/guarded_hooks.h"
 #include "tools/vcctl/verbs.h"
 
 namespace sp::vcctl {
 
 namespace {
-
-Result<bool> is_active_here(Cluster& cluster) {
-  SP_TRY(const cli::Config config, cluster.remote().config());
-  SP_TRY(const cli::NodeConfig own, cluster.remote().own(config));
-  SP_TRY(const auto status, cluster.call(api::SpStatus()).take());
-  return status.cluster.active_mgmt == own.id;
-}
 
 Result<keeper::Report> foreseen(Cluster& cluster, const Values& v) {
   SP_TRY(keeper::View view, cluster.look());
@@ -43,8 +37,9 @@ Result<keeper::Report> foreseen(Cluster& cluster, const Values& v) {
   return report;
 }
 
-keeper::Report done_now(Cluster& cluster, const Values& v) {
-  return keeper::run_policies(cluster, cluster, {cluster.remote().timeout, v.yes}).take();
+Result<keeper::Report> done_now(Cluster& cluster, const Values& v) {
+  GuardedHooks hooks(cluster.remote());
+  return keeper::run_policies(cluster, cluster, {cluster.remote().timeout, v.yes, &hooks}).take();
 }
 
 void put_actions(api::Json& json, const char* name,
@@ -122,6 +117,13 @@ Totals tell_series(const keeper::View& view, const care::Series& series, cli::Ta
 
 }  // namespace
 
+Result<bool> is_active_here(Cluster& cluster) {
+  SP_TRY(const cli::Config config, cluster.remote().config());
+  SP_TRY(const cli::NodeConfig own, cluster.remote().own(config));
+  SP_TRY(const auto status, cluster.call(api::SpStatus()).take());
+  return status.cluster.active_mgmt == own.id;
+}
+
 Status run(Cluster& cluster, const Values& v) {
   if (v.if_active) {
     SP_TRY(const bool active, is_active_here(cluster));
@@ -130,8 +132,7 @@ Status run(Cluster& cluster, const Values& v) {
       return {};
     }
   }
-  SP_TRY(const keeper::Report report,
-         v.dry_run ? foreseen(cluster, v) : Result<keeper::Report>(done_now(cluster, v)));
+  SP_TRY(const keeper::Report report, v.dry_run ? foreseen(cluster, v) : done_now(cluster, v));
   print_report(cluster, report, v.dry_run);
   return outcome_of(report);
 }

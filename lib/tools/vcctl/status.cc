@@ -22,6 +22,13 @@ std::vector<const api::Site*> sites_with(const keeper::View& view, const care::P
   return sites;
 }
 
+// The template to which the point has moved; empty: none.
+std::string tier_of(const care::Point& point) {
+  for (const care::Row& snapshot : point.snapshots)
+    if (snapshot.tags.contains(care::tag::copy)) return snapshot.template_name;
+  return "";
+}
+
 void put_entry(api::Json& json, const keeper::View& view, const care::KeptPoint& kept,
                const api::Site* at) {
   const care::Point& point = *kept.point;
@@ -45,7 +52,8 @@ void put_entry(api::Json& json, const keeper::View& view, const care::KeptPoint&
   json.put("point", care::time_text(point.time_s)).put("policy", point.policy);
   json.put("from", point.site).put("at", at != nullptr ? at->name : "");
   json.put("kept", at != nullptr ? "" : care::why_text(kept.why));
-  json.put("hold", at != nullptr ? "" : care::reason_of(point)).end_object();
+  json.put("hold", at != nullptr ? "" : care::reason_of(point));
+  json.put("tier", at != nullptr ? "" : tier_of(point)).end_object();
 }
 
 // Scripts take the first entry of a location for one to start from: so only whole points of
@@ -106,7 +114,8 @@ cli::Table table_of_points(const keeper::View& view, const care::Standing& stand
                     {"alsoAt", "ALSO-AT"},
                     {"kept", "KEPT"},
                     {"hold", "HOLD"},
-                    {"machine", "MACHINE"}});
+                    {"machine", "MACHINE"},
+                    {"tier", "TIER"}});
   for (const care::KeptPoint& kept : standing.points) {
     const care::Point& point = *kept.point;
     std::string sites;
@@ -120,7 +129,8 @@ cli::Table table_of_points(const keeper::View& view, const care::Standing& stand
                care::reason_of(point),
                point.earlier                     ? "earlier"
                : point.entity != standing.entity ? point.entity
-                                                 : "-"});
+                                                 : "-",
+               tier_of(point).empty() ? "-" : tier_of(point)});
   }
   return table;
 }

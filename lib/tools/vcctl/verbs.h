@@ -21,6 +21,7 @@ Status config(Cluster& cluster, const Values& values);
 Status status(Cluster& cluster, const Values& values);
 Status plan(Cluster& cluster, const Values& values);
 Status run(Cluster& cluster, const Values& values);
+Status tier(Cluster& cluster, const Values& values);
 Status take(Cluster& cluster, const Values& values);
 Status hold(Cluster& cluster, const Values& values);
 Status release(Cluster& cluster, const Values& values);
@@ -29,6 +30,8 @@ Status forget(Cluster& cluster, const Values& values);
 Status clone(Cluster& cluster, const Values& values);
 Status end(Cluster& cluster, const Values& values);
 
+Result<bool> is_active_here(Cluster& cluster);  // the management service of this node
+Result<uint32_t> feature_level(Cluster& cluster);
 bool wants_json(Cluster& cluster);
 void warn(const std::string& text);  // to standard error
 

@@ -1,0 +1,131 @@
+#!/usr/bin/env bash
+# care_freeze_test.sh: the freeze hooks of policies, with real processes: hooks that fail and hang, and runs that are killed while a machine is frozen.
+# Also the policies of sp-kubernetes(7).
+# shellcheck disable=SC1091,SC2154,SC2016 # what one_cluster.sh sets; conditions for wait_for
+set -euo pipefail
+. "$(dirname "$0")/one_cluster.sh"
+. "$(dirname "$0")/care_steps.sh"
+cluster up --nodes 3 --disks 1 --size 512M >/dev/null
+cd "$dir"
+# The file ENTITY.ACTION says what the hook does for that machine. ENTITY.frozen exists between freeze and thaw.
+mkdir cluster/freeze
+cat >cluster/freeze/agent <<END
+#!/bin/sh
+cd '$dir'
+echo "\$SP_VC_ENTITY \$* \$(sp-snap list "\$2" --format=tsv --no-header | wc -l)" >>calls
+if [ "\$1" = freeze ]; then echo \$PPID >"\$SP_VC_ENTITY.frozen"; fi
+if [ -e "\$SP_VC_ENTITY.\$1" ]; then . "./\$SP_VC_ENTITY.\$1"; fi
+if [ "\$1" = thaw ]; then rm -f "\$SP_VC_ENTITY.frozen"; fi
+END
+chmod +x cluster/freeze/agent
+policies() { printf '[policy:p]\nevery = 1h\nlast = 50\nfreeze = %s\nfreeze-timeout = %s\n[template:*]\npolicy = p\n' "$1" "$2" | sp-vcctl config set -; }
+points() { for vm in 1 2; do rows sp-vcctl status vmid=$vm | wc -l; done | xargs; }
+none_frozen() { ! compgen -G '*.frozen' >/dev/null; }
+is_gone() { [[ $(ps -o stat= -p "$1" || true) != [RSD]* ]]; }
+leave() { touch "$dir/go"; }
+waits='until [ -e go ] || [ ! -e calls ]; do sleep 0.05; done'
+for disk in a:1 b:1 c:2; do sp-volume create "${disk%:*}" --template demo --size 4M --tag "vmid=${disk#*:}" >/dev/null; done
+
+expect 2 policies /bin/sh 60s
+says "give its name alone"
+expect 0 policies agent 60s
+expect 0 at 0 run --dry-run
+[ ! -e calls ] || fail "a dry run has run the hook"
+expect 0 at 0 run
+same "$(grep vmid=1 calls | xargs)" "vmid=1 freeze a b 0 vmid=1 thaw a b 1" "the calls around a point"
+expect 0 at 0 take c
+same "$(tail -n 2 calls | xargs)" "vmid=2 freeze c 1 vmid=2 thaw c 2" "the calls around a point of 'take'"
+
+# --- a hook that fails, or is missing, costs no point ---
+echo 'exit 3' >vmid=1.freeze
+expect 4 at 1 run
+says "vmid=1: its newest point is only crash-consistent: hook 'agent freeze' failed with 3"
+none_frozen || fail "a failed freeze was not thawed"
+care_warns crash-consistent || fail "sp-check does not warn"
+rm vmid=1.freeze
+expect 0 policies absent 60s
+says "each management node needs it"
+expect 4 at 2 run
+says "freeze/absent is no executable file"
+expect 0 policies agent 60s
+expect 0 at 3 run
+same "$(points)" "4 5" "points after failed hooks"
+
+# --- a hook that hangs: the others go on, and it is killed with its children ---
+echo "$waits" >vmid=1.freeze
+at 4 run >run.log &
+wait_for '[ "$(points)" = "4 6" ] && [ ! -e vmid=2.frozen ]'
+touch go
+wait $!
+rm go
+echo 'sleep 600 & echo $! >child; wait' >vmid=1.freeze
+expect 0 policies agent 3s
+expect 4 at 5 run
+says "took longer than 3s, and was killed"
+none_frozen || fail "a hanging freeze was not thawed"
+wait_for 'is_gone "$(cat child)"'
+same "$(points)" "6 7" "points after hanging hooks"
+
+# --- a run that is killed or stopped while the machine is frozen ---
+start_run() { # hour
+  echo "$waits" >vmid=1.freeze
+  rm -f go
+  clock_at "$1"
+  setsid "${clock[@]}" sp-vcctl run >run.log 2>&1 &
+  run=$!
+  wait_for '[ -s vmid=1.frozen ]'
+}
+expect 0 policies agent 60s
+start_run 6
+kill -KILL -- -$run
+{ wait $run; } 2>/dev/null || true
+kill -TERM "$(cat vmid=1.frozen)" # as systemd does with what is left of a unit
+touch go
+wait_for none_frozen
+expect 0 at 6 run
+
+expect 0 policies agent 5s
+start_run 7
+kill -STOP $run
+touch go
+wait_for '[ ! -e vmid=1.frozen ]'
+kill -CONT $run
+wait $run || true
+care_warns "vmid=1: its newest point is only crash-consistent" || fail "a point after the thaw passes for a frozen one"
+
+# --- the node dies: a run on another one thaws, also when no point is due ---
+expect 0 policies agent 60s
+start_run 8
+kill -KILL $run "$(cat vmid=1.frozen)"
+{ wait $run; } 2>/dev/null || true
+touch go
+[ -e vmid=1.frozen ] || fail "something has thawed"
+echo '[policy:p]
+mode = no' | sp-vcctl config set - >/dev/null 2>&1
+expect 0 at 8 run --node 2
+wait_for none_frozen
+
+# --- a thaw that fails is repeated, and warned of until it succeeds ---
+expect 0 policies agent 60s
+echo 'exit 1' >vmid=2.thaw
+expect 4 at 9 run
+says "vmid=2: it may still be frozen"
+care_warns "may still be frozen" || fail "sp-check does not warn"
+rm vmid=2.thaw
+expect 0 at 9 run
+none_frozen || fail "the next run has not thawed"
+
+# --- sp-kubernetes(7): the points of deleted claims expire, and a namespace can be one machine ---
+example() { awk -v wanted="$1" '/^\.Sh/ { on = /RECOVERY POINTS/ } on && /^\.Ed/ { text = 0 } text && n == wanted; on && /^\.Bd/ { text = 1; n++ }' "$root/man/sp-kubernetes.7"; }
+for disk in a b c; do sp-volume update $disk --tag vc-policy=no >/dev/null; done
+for claim in x y; do sp-volume create $claim --template demo --size 4M --tag csi-namespace=shop --tag vc-policy=daily >/dev/null; done
+example 1 | bash >/dev/null 2>&1
+sp-vcctl run >/dev/null 2>&1 || true
+sp-volume create z --template demo --size 4M --tag vc-policy=daily >/dev/null
+sp-vcctl take z >/dev/null
+sp-volume delete z --yes >/dev/null
+sp-vcctl run >/dev/null 2>&1 || true
+same "$(rows sp-vcctl plan z --days 20 | cut -f6) $(rows sp-vcctl plan z --days 40 | cut -f6)" "1 0" "snapshots of a deleted claim after 20 and 40 days"
+{ example 2 && sp-vcctl config show; } | sp-vcctl config set - >/dev/null 2>&1
+same "$(sp-vcctl take csi-namespace=shop --json | jq '.names | length')" 2 "snapshots in a point of a namespace"
+echo "care_freeze_test: ok"
