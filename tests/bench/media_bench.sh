@@ -105,19 +105,26 @@ replace_hard_disk() {
   until sp-disk show 302 >/dev/null 2>&1; do sleep 0.05; done
 }
 
+rebuild_ms() {
+  local begun
+  sleep 2
+  replace_hard_disk
+  begun=$(now_ms)
+  healthy
+  echo $(($(now_ms) - begun))
+}
+
+# Each disk set costs a few writes, however little it holds. That time is subtracted.
 measure_rebuild() {
-  local begun alone
+  local alone empty_ms
+  empty_ms=$(rebuild_ms)
   create cold hdd 512
   alone=$(median_us cold)
   replace_hard_disk
   row "hard disks, 4 KiB write, median us: alone; during a rebuild" "$alone" "$(median_us cold)"
   healthy
   fill cold 512
-  sleep 2
-  replace_hard_disk
-  begun=$(now_ms)
-  healthy
-  row "MB a second: of the hard disk; of its rebuild" 200 $((512 * 1049 / ($(now_ms) - begun)))
+  row "MB a second: of the hard disk; of its rebuild" 200 $((512 * 1049 / ($(rebuild_ms) - empty_ms)))
   delete cold
 }
 

@@ -12,7 +12,7 @@ refused() { # words of the message, command...
   [[ $said == *"$1"* ]] || fail "'${*:2}' said: $said"
 }
 disk() { sp-disk list --json | jq -r ".[] | select(.id == $1) | .$2"; }
-finding() { sp-status --json | jq -e --arg code "$1" --arg words "$2" \
+finding() { { sp-status --json || true; } | jq -e --arg code "$1" --arg words "$2" \
   '.warnings | any(.code == $code and (.text | contains($words)))' >/dev/null; }
 write() { # pattern
   qemu-io -c "write -P $1 $(($1 * 8))k 12k" "${load_options[@]}" >/dev/null
@@ -51,7 +51,8 @@ refused "which is missing" sp-disk-check "$drive"
 sp-disk-check --journal "$dir/moved" "$drive" >/dev/null
 sp-disk-read --journal "$dir/moved" load "$drive" >"$dir/image"
 cmp "$dir/image" "$dir/model"
-sp-disk-check --without-journal "$drive" 2>&1 | grep -q "may show old data"
+sp-disk-check --without-journal "$drive" >"$dir/check.log" 2>&1
+grep -q "may show old data" "$dir/check.log"
 # A copy from an earlier opening does not hide the right journal.
 cp "$dir/earlier" "$dir/journal3"
 refused "out of date" sp-disk-check "$drive"

@@ -68,8 +68,10 @@ used_on_301() { sp-disk list --format=tsv --no-header | awk -F'\t' '$1 == 301 { 
 held_mib() { du -m "$dir/drive" | cut -f1; }
 head -c 4M /dev/urandom >"$dir/kept"
 sp-volume import kept "$dir/kept" --template demo >/dev/null
-sp-attach work --detach >/dev/null
-sp-volume delete work --now --yes >/dev/null
+for volume in work thin; do
+  sp-attach $volume --detach >/dev/null
+  sp-volume delete $volume --now --yes >/dev/null
+done
 cluster stop 3 --only serve
 mv "$disk" "$dir/drive"
 loop=$(losetup --find --show "$dir/drive")

@@ -95,7 +95,7 @@ class TimedDisk final : public Disk {
   void run(Command command, double at_us) {
     const Duration wait(static_cast<int64_t>(std::max(at_us - now_us(), 0.0) * 1000));
     reactor_.later(
-        wait, lifetime_.guard([this, due = std::make_unique<Command>(std::move(command))] {
+        wait, lifetime_.guard([this, due = std::make_shared<Command>(std::move(command))] {
           if (due->pieces.empty())
             below_->read(due->offset, due->into, std::move(due->done));
           else if (due->pieces.size() == 1)

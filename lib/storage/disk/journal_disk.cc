@@ -17,11 +17,15 @@ constexpr size_t records_in_flight_max = 8;
 JournalDisk::JournalDisk(io::Host& host, std::unique_ptr<io::Disk> drive)
     : host_(host),
       batch_timer_(host.reactor),
-      drive_(std::move(drive)),
       self_(std::make_shared<JournalDisk*>(this)),
-      flash_self_(std::make_shared<JournalDisk*>(this)) {}
+      flash_self_(std::make_shared<JournalDisk*>(this)),
+      drive_(std::move(drive)) {}
 
-JournalDisk::~JournalDisk() = default;
+// Before the devices drop their completions.
+JournalDisk::~JournalDisk() {
+  flash_self_.reset();
+  self_.reset();
+}
 
 void JournalDisk::drop_calls() {
   if (tickets_ > 0) return;  // a device may still use the memory of a caller

@@ -178,9 +178,8 @@ class JournalDisk final : public io::Disk {
   io::Timer batch_timer_;
   journal::Found flash_;
   std::optional<journal::Found> next_flash_;
+  std::shared_ptr<JournalDisk*> self_, flash_self_;  // the second is new for each use of a flash
   std::unique_ptr<io::Disk> drive_;
-  // They end before the devices drop their completions. The second is new for each use of a flash.
-  std::shared_ptr<JournalDisk*> self_, flash_self_;
 };
 
 }  // namespace sp::disk

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "platform/base/assert.h"
+
 namespace sp::disk::journal {
 
 const Record& Records::add(Record record) {
@@ -40,7 +42,10 @@ std::vector<Page> Records::pages_before(uint64_t position) const {
       pages.push_back({record->pages[i], record->bytes, record->content(i)});
   }
   std::ranges::stable_sort(pages, {}, &Page::number);
-  pages.erase(std::ranges::unique(pages, {}, &Page::number).begin(), pages.end());
+  const auto is_same = [](const Page& one, const Page& other) {
+    return one.number == other.number;
+  };
+  pages.erase(std::unique(pages.begin(), pages.end(), is_same), pages.end());
   return pages;
 }
 

@@ -41,7 +41,7 @@ void ReadJoiner::read_row(Row row) {
   const uint64_t offset = row.front().offset;
   if (row.size() == 1) return disk_.read(offset, row.front().into, std::move(row.front().done));
   const Buffer joined = Buffer::allocate(row.back().offset + row.back().into.size() - offset);
-  auto ended = [this, joined, row = std::make_unique<Row>(std::move(row))](const Status& status) {
+  auto ended = [this, joined, row = std::make_shared<Row>(std::move(row))](const Status& status) {
     if (!status.ok()) {
       has_bad_sectors_ = true;
       for (Held& one : *row) disk_.read(one.offset, one.into, std::move(one.done));

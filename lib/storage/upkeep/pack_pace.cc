@@ -15,6 +15,8 @@ constexpr uint32_t flash_batch_blocks = 1024, hard_disk_batch_blocks = 8192;
 constexpr io::Duration flash_rewritten_in = std::chrono::hours(10 * 24);
 // A pass looks at each object, which must take a small share of the time on a large disk too.
 constexpr io::Duration pass_rest_per_object = std::chrono::microseconds(100);
+// An idle disk rests for this part of the usual time between two passes.
+constexpr int64_t idle_rest_divisor = 8;
 
 }  // namespace
 
@@ -24,7 +26,8 @@ PackPace::PackPace(Context& context, LocalDisk& disk)
       step_blocks_(pack_step_blocks_min),
       credit_blocks_(context.tuning.pack_burst_blocks),
       credited_(context.now()),
-      next_pass_(credited_ + context.tuning.pack_pass_rest),
+      idle_since_(credited_),
+      pass_end_(credited_),
       pause_begun_(credited_ - 4 * context.tuning.pack_pause),
       pause_end_(credited_),
       rest_(context.host.reactor) {}
@@ -33,6 +36,13 @@ bool PackPace::force() {
   if (context_.map().cluster.feature_level < level_of_packing) return false;
   if (force_ == Force::no) force_ = Force::asked;
   return true;
+}
+
+bool PackPace::has_rested(io::Instant now) const {
+  const io::Duration usual = context_.tuning.pack_pass_rest;
+  const io::Instant if_idle = std::max(pass_end_, idle_since_) + usual / idle_rest_divisor;
+  return is_in_pass_ ||
+         (now >= pass_end_ + rest_for_objects_ && now >= std::min(pass_end_ + usual, if_idle));
 }
 
 bool PackPace::is_due(io::Instant now) {
@@ -49,9 +59,11 @@ bool PackPace::is_due(io::Instant now) {
       pause_begun_ = now;
     pause_end_ = std::min(now + tuning.pack_pause, pause_begun_ + 3 * tuning.pack_pause);
   }
+  const uint64_t calls = disk_.store->pack_counts().calls;
+  if (std::exchange(calls_at_tick_, calls) != calls) idle_since_ = now;
   if (is_forced()) return true;
   return tuning.packs && context_.map().cluster.feature_level >= level_of_packing &&
-         now >= next_pass_ && now >= pause_end_ && credit_blocks_ > 0;
+         has_rested(now) && now >= pause_end_ && credit_blocks_ > 0;
 }
 
 void PackPace::tick() {
@@ -80,10 +92,11 @@ void PackPace::stepped(const store::PackStep& step, io::Duration took) {
   const auto row = context_.map().disks.find(disk_.id);
   if (!is_forced() && row != context_.map().disks.end() && row->second.solid_state)
     credit_blocks_ -= step.blocks_written;
+  is_in_pass_ = !step.is_end_of_pass;
   if (step.is_end_of_pass) {
     const auto objects = static_cast<int64_t>(disk_.store->space().objects_used);
-    next_pass_ =
-        context_.now() + std::max(context_.tuning.pack_pass_rest, pass_rest_per_object * objects);
+    pass_end_ = context_.now();
+    rest_for_objects_ = pass_rest_per_object * objects;
     if (force_ == Force::running) {
       force_ = Force::no;
       context_.host.log.info("packing ended", {{"disk", disk_.id}});

@@ -24,17 +24,19 @@ class PackPace final : public Packing {
  private:
   enum class Force : uint8_t { no, asked, running };
 
+  bool has_rested(io::Instant now) const;
   bool is_due(io::Instant now);
   void stepped(const store::PackStep& step, io::Duration took);
 
   Context& context_;
   LocalDisk& disk_;
   Force force_ = Force::no;
-  bool is_stepping_ = false;
+  bool is_stepping_ = false, is_in_pass_ = false;
   uint32_t step_blocks_;
-  uint64_t calls_seen_ = 0, removals_seen_ = 0;
+  uint64_t calls_seen_ = 0, calls_at_tick_ = 0, removals_seen_ = 0;
   double credit_blocks_;  // that may be written to flash
-  io::Instant credited_, next_pass_, pause_begun_, pause_end_;
+  io::Instant credited_, idle_since_, pass_end_, pause_begun_, pause_end_;
+  io::Duration rest_for_objects_{};
   io::Timer rest_;
   Lifetime lifetime_;
 };

@@ -40,7 +40,8 @@ refresh_host_copy() { # host, the new file
   if ! on "$1" cat /etc/sp/sp.toml >"$stage/copy"; then
     say "warning: ${name[$1]} keeps its sp.toml. When it answers, run:" \
       "sp-setup --add-host ${address[$1]}"
-  elif lost=$({ diff "$stage/copy" "$2" || true; } | grep '^<' | grep -Ev '^< (disks|journals) = '); then
+  elif lost=$({ diff "$stage/copy" "$2" || true; } | grep '^<' |
+    grep -Ev '^< (disks|journals) = '); then
     say "warning: ${name[$1]} keeps its sp.toml, which has lines of its own." \
       "Add new nodes there by hand:"$'\n'"$lost"
   elif ! cmp -s "$stage/copy" "$2"; then

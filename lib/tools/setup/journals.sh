@@ -4,18 +4,19 @@
 
 print_journal_drive() { # server
   local drive
-  drive=$(call "$1" describe_drive "${journal_drive[$1]}") || fail 7 "${address[$1]} does not answer"
+  drive=$(call "$1" describe_drive "${journal_drive[$1]}") ||
+    fail 7 "${address[$1]} does not answer"
   echo "journal ${drive%,*}"
 }
 
 # Calls FUNCTION NODE DRIVE [--parts N], unless the first disk has taken its journal there.
 if_journals_are_new() { # function, node
-  local drive first others parts=()
+  local drive first others said parts=()
   read -r drive first others < <(planned "journal $2") || return 0
   ! rows sp-disk list --timeout 5s 2>/dev/null |
     awk -F'\t' -v pair="$first" '$1 "=" $NF == pair { found = 1 } END { exit !found }' || return 0
-  [[ $(on "$2" sp-disk-init --cluster "$id" --as-journal --dry-run "${first#*=}" 2>&1) != \
-    *"the journal of disk ${first%%=*} of cluster $id"* ]] || return 0
+  said=$(on "$2" sp-disk-init --cluster "$id" --as-journal --dry-run "${first#*=}" 2>&1) || true
+  [[ $said != *"the journal of disk ${first%%=*} of cluster $id"* ]] || return 0
   [ -z "$others" ] || parts=(--parts "$(wc -w <<<"$first $others")")
   "$1" "$2" "$drive" "${parts[@]}"
 }

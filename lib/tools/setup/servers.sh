@@ -1,7 +1,8 @@
 # shellcheck shell=bash disable=SC2016,SC2034,SC2154 # the parts of sp-setup share variables
 # The servers of the command line: from its words to the plan of sp-setup-plan.
 # Until the plan has numbered them, their index is above that of all nodes and hosts.
-servers=() other_addresses=() drives=() journal_drive=() fault_set=() beacon=() votes=() manages=() planned_nodes=()
+servers=() other_addresses=() drives=() journal_drive=() fault_set=()
+beacon=() votes=() manages=() planned_nodes=()
 first_unnumbered=10000
 
 server_form='^[0-9A-Fa-f:][0-9A-Fa-f:.]*(\+[0-9A-Fa-f:.]*){0,3}(,/[A-Za-z0-9_./:@+=#-]+){0,99}'

@@ -39,6 +39,7 @@ TEST_CASE("a large discard removes what a snapshot below the volume shows") {
   LayerRig rig;
   REQUIRE(rig.write(limits::blocks_per_object + 1, 7).ok());
   rig.take(rig.source, "before");
+  rig.world.run_for(seconds(1));  // until the servers know the new layer
   discard(rig, 0, 4 * limits::blocks_per_object);
   CHECK_EQ(rig.content(limits::blocks_per_object + 1), 0);
 }

@@ -28,6 +28,18 @@ TEST_CASE("each copy is packed by itself, and damage that packing finds is repai
   rig.same_copies();
 }
 
+TEST_CASE("an idle disk packs at once what a busy one leaves alone for a while") {
+  for (const bool is_busy : {false, true}) {
+    PackingRig rig;
+    rig.scatter();
+    for (int second = 0; second < 8; second++) {
+      if (is_busy) REQUIRE(rig.write(500, 7).ok());
+      rig.world.run_for(seconds(1));
+    }
+    CHECK(rig.moved() == (is_busy ? 0 : 64));
+  }
+}
+
 TEST_CASE("packing pauses after a volume is removed, also across a restart") {
   ClusterOptions options = quiet();
   options.serve.pack_pause = seconds(100);
