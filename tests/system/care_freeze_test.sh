@@ -115,6 +115,11 @@ rm vmid=2.thaw
 expect 0 at 9 run
 none_frozen || fail "the next run has not thawed"
 
+echo 'exit 3' >vmid=2.freeze
+expect 4 sp-vcctl take c
+says "only crash-consistent"
+rm vmid=2.freeze
+
 # --- sp-kubernetes(7): the points of deleted claims expire, and a namespace can be one machine ---
 example() { awk -v wanted="$1" '/^\.Sh/ { on = /RECOVERY POINTS/ } on && /^\.Ed/ { text = 0 } text && n == wanted; on && /^\.Bd/ { text = 1; n++ }' "$root/man/sp-kubernetes.7"; }
 for disk in a b c; do sp-volume update $disk --tag vc-policy=no >/dev/null; done

@@ -18,7 +18,10 @@ declare -A number=([berlin]=0 [oslo]=1 [${sites[2]}]=2)
 export PATH=$dir/clients:$PATH STATES=$dir/states
 
 on() { SITE=$1 PVE_DIR=$dir/no-pve at "${number[$1]}" "${@:2}"; }
-quietly() { on "$@" >"$dir/out.$BASHPID" 2>&1 || fail "$*: $(cat "$dir/out.$BASHPID")"; }
+quietly() {
+  local out=$dir/out.$BASHPID
+  on "$@" >"$out" 2>&1 || fail "$*: $(cat "$out")"
+}
 running() { find "$STATES/$1" -type f -printf '%f\n' | sort | xargs; }
 volumes() { on "$1" sp-volume list --format=tsv --no-header | cut -f1 | sort | xargs; }
 device() { echo "$dir/dev${number[$1]}/$2"; }
@@ -133,6 +136,7 @@ many_to_one() {
   refused 5 "cvm=oslo-db is in plan oslo as well" on vault sp-dr switch berlin --yes --force
   for site in berlin vault; do quietly $site sp-dr set berlin "$examples/berlin.conf"; done
   quietly vault sp-vcctl config set "$examples/policies.conf"
+  protect vault berlin
   is_ready berlin vault berlin
   switch berlin vault berlin
   same "$(running berlin), $(running vault)" "berlin-db new web, oslo-db oslo-new oslo-web"

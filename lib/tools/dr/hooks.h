@@ -1,5 +1,6 @@
 // Hooks: programs of the administrator in the folder dr/ beside sp.toml. They run without a shell,
-// read nothing, and write to standard error. Each function blocks, and leaves no hook running.
+// read nothing, and write to standard error. Each function blocks, and leaves no hook running,
+// even if this process is killed.
 #pragma once
 #include <functional>
 #include <string>

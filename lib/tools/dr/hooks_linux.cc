@@ -1,11 +1,13 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
@@ -30,6 +32,57 @@ Error error_of_call(const Hook& hook, const Error& error) {
                       fmt::join(hook.arguments.data(), hook.arguments.data() + shown, " "),
                       error.message())};
 }
+
+// A process that kills the hooks when this one dies. A hook that went on could stop a machine after
+// the next command has started it.
+class HookReaper {
+ public:
+  HookReaper() = default;
+  HookReaper(const HookReaper&) = delete;
+  HookReaper& operator=(const HookReaper&) = delete;
+  ~HookReaper() {
+    if (pid_ == 0) return;
+    watch("");
+    close(socket_);
+    waitpid(pid_, nullptr, 0);
+  }
+
+  // Returns 0 or an errno.
+  int start() {
+    if (pid_ != 0) return 0;
+    std::array<int, 2> ends{};
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0) return errno;
+    const os::Program program{
+        .path = "/bin/sh",
+        .words = {"sp-dr-reaper", "-c",
+                  "while read -r line; do groups=$line; done; kill -s KILL -- $groups"},
+        .descriptors = {{STDIN_FILENO, ends[1]},
+                        {STDOUT_FILENO, os::Program::null_device},
+                        {STDERR_FILENO, os::Program::null_device}},
+        .only_standard_descriptors = true,
+        .group = os::Program::Group::own_session};
+    pid_t child = 0;
+    const int number = os::start_program(program, child);
+    close(ends[1]);
+    if (number != 0) {
+      close(ends[0]);
+      return number;
+    }
+    pid_ = child;
+    socket_ = ends[0];
+    return 0;
+  }
+
+  // Replaces the list, which has words such as "-1234" for process groups.
+  void watch(const std::string& groups) const {
+    const std::string line = groups + "\n";
+    ::send(socket_, line.data(), line.size(), MSG_NOSIGNAL);
+  }
+
+ private:
+  pid_t pid_ = 0;
+  int socket_ = -1;
+};
 
 // The calls that run. Those that are left at the end are killed.
 class HookPool {
@@ -60,7 +113,9 @@ class HookPool {
         if (end) ends[call.index] = std::move(*end);
         return end.has_value();
       });
-      if (ended > 0) pause = 0ms;
+      if (ended == 0) continue;
+      pause = 0ms;
+      tell_reaper();
     }
     for (size_t index = 0; index < calls.size(); ++index)
       if (Status& status = ends[index].status; !status.ok())
@@ -80,6 +135,12 @@ class HookPool {
     waitpid(call.pid, nullptr, 0);
   }
 
+  void tell_reaper() const {
+    std::string groups;
+    for (const Running& call : running_) groups += fmt::format(" -{}", call.pid);
+    reaper_.watch(groups);
+  }
+
   Status spawn(const Hook& hook, size_t index) {
     os::Program program{
         .path = hook.path,
@@ -92,9 +153,12 @@ class HookPool {
     program.environment.push_back(
         cache_ < 0 ? "SP_DR_CACHE=" : fmt::format("SP_DR_CACHE=/proc/{}/fd/{}", getpid(), cache_));
     pid_t child = 0;
-    if (const int number = os::start_program(program, child); number != 0)
+    int number = reaper_.start();
+    if (number == 0) number = os::start_program(program, child);
+    if (number != 0)
       return Error(Code::failed, fmt::format("cannot be run: {}", std::strerror(number)));
     running_.push_back({index, child, HookClock::now()});
+    tell_reaper();
     return {};
   }
 
@@ -115,6 +179,7 @@ class HookPool {
 
   const HookRules& rules_;
   int cache_;  // in memory, because hooks keep credentials in it
+  HookReaper reaper_;
   std::vector<Running> running_;
   HookClock::time_point last_end_;
 };

@@ -98,7 +98,7 @@ Status set_hold(Cluster& cluster, const Values& v, const std::string& value) {
 
 // Under the lock, or a run would take the machine for one that was left frozen.
 Result<care::Take> take_frozen(Cluster& cluster, const Chosen& chosen, const care::Policy& policy,
-                               const care::Tags& more) {
+                               const care::Tags& more, Status& trouble) {
   care::Take taken;
   const keeper::TakePoint take = [&](const care::Entity* entity,
                                      care::Tags tags) -> Task<Result<keeper::MaybeTaken>> {
@@ -110,7 +110,10 @@ Result<care::Take> take_frozen(Cluster& cluster, const Chosen& chosen, const car
   };
   GuardedHooks hooks(cluster.remote());
   keeper::Session session = cluster.session();
-  session.warn = [&chosen](const std::string& text) { warn(chosen.shown + ": " + text); };
+  session.warn = [&](const std::string& text) {
+    if (!trouble.ok()) warn(trouble.error().message());
+    trouble = Error(Code::transient, chosen.shown + ": " + text);
+  };
   const std::vector<keeper::HookJob> jobs{
       {chosen.alive, policy.freeze, policy.freeze_timeout_s, true}};
   SP_CHECK(cluster.locked(
@@ -202,17 +205,18 @@ Status take(Cluster& cluster, const Values& v) {
   const int64_t now_s = chosen.view.now.host_s;
   const care::Policy* const policy = chosen.view.estate.policy_of(*chosen.alive);
   care::Take taken;
+  Status hook_trouble;
   if (v.dry_run) {
     taken = care::take_of(chosen.view.estate, *chosen.alive, care::second_label(now_s), now_s);
   } else if (policy != nullptr && !policy->freeze.empty()) {
-    SP_TRY(taken, take_frozen(cluster, chosen, *policy, more));
+    SP_TRY(taken, take_frozen(cluster, chosen, *policy, more, hook_trouble));
   } else {
     SP_TRY(taken, cluster.take_now(chosen.view, *chosen.alive, more));
   }
   Told told{"taken", now_s, taken.slot};
   for (const care::Take::Item& item : taken.items) told.names.push_back(item.name);
   tell(cluster, v, chosen, told);
-  return {};
+  return hook_trouble;
 }
 
 Status hold(Cluster& cluster, const Values& v) {

@@ -2,7 +2,12 @@
 #include "tools/dr/hooks.h"
 
 #include <doctest/doctest.h>
+#include <poll.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
+#include <array>
+#include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -41,6 +46,25 @@ struct HookFolder {
   std::string path = std::filesystem::temp_directory_path() / "sp-hooks.XXXXXX";
   HookRules rules{.at_once = 3, .timeout = 60s, .meanwhile = [] { return Status(); }};
 };
+
+TEST_CASE("hooks and their children end when the command is killed") {
+  HookFolder folder;
+  std::array<int, 2> held{};  // the hooks inherit its writing end
+  REQUIRE(pipe(held.data()) == 0);
+  folder.rules.meanwhile = [&folder] {
+    if (folder.has("begun.0") && folder.has("begun.1")) kill(getpid(), SIGKILL);
+    return Status();
+  };
+  const pid_t command = fork();
+  if (command == 0) _exit(folder.codes(2, "sleep 100 & touch begun.$1; wait").empty() ? 1 : 2);
+  close(held[1]);
+  int status = 0;
+  REQUIRE(waitpid(command, &status, 0) == command);
+  CHECK(WIFSIGNALED(status));
+  pollfd end{held[0], POLLIN, 0};
+  CHECK(poll(&end, 1, 60'000) == 1);
+  close(held[0]);
+}
 
 TEST_CASE("as many calls as allowed run at once, and no more") {
   const HookFolder folder;

@@ -183,11 +183,12 @@ TEST_CASE("a machine is off only by the word of this switch, or of the last talk
 }
 
 TEST_CASE("a trial of the hook counts for an hour, and one that has failed until the next one") {
-  const auto judged = [](const sites::HookTrial& trial, const char* test = "") {
+  const auto judged = [](const sites::HookTrial& trial, const char* test = "") -> std::string_view {
     sites::Objections found;
     sites::judge_hook(ledger_at("b", "vm = h"), {sites::trial_pair("p", trial), {"tested.p", test}},
                       {}, 5000, found);
-    return !found.concerns.empty() ? "refused" : found.untried_hook.empty() ? "ok" : "untried";
+    if (!found.concerns.empty()) return "refused";
+    return !found.untried_hook.empty() ? "untried" : found.remarks.empty() ? "ok" : "remarked";
   };
   using Text = std::string;
   CHECK(Text(judged({"h", 1400, true})) == "ok");
@@ -195,9 +196,8 @@ TEST_CASE("a trial of the hook counts for an hour, and one that has failed until
   CHECK(Text(judged({"another", 5000, true})) == "untried");
   CHECK(Text(judged({"h", 1, true, "no login"})) == "refused");
   const char* const failed_test = R"({"time":4000,"passed":false})";
-  CHECK(Text(judged({"h", 4500, true}, failed_test)) == "ok");
-  CHECK(Text(judged({"h", 3500, true}, failed_test)) == "refused");
-  CHECK(Text(judged({"h", 4500, false}, failed_test)) == "refused");
+  CHECK(Text(judged({"h", 4500, true}, failed_test)) == "remarked");
+  CHECK(Text(judged({"h", 4500, true, "no login"}, failed_test)) == "refused");
 }
 
 }  // namespace
