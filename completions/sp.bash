@@ -16,7 +16,8 @@ _sp_options() { # command, verb: its options, one a line
     "sp-backup delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-backup list") printf '%s\n' --help ;;
     "sp-backup fetch") printf '%s\n' '--cluster=ID' --dry-run --full --help '--template=NAME' ;;
-    "sp-backup extract") printf '%s\n' '--cluster=ID' --help ;;
+    "sp-backup extract") printf '%s\n' '--cluster=ID' --help --skip-damaged ;;
+    "sp-backup open") printf '%s\n' '--cache-dir=PATH' '--cache-size=SIZE' '--cluster=ID' --help ;;
     "sp-balance ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-balance plan") printf '%s\n' --help ;;
     "sp-balance apply") printf '%s\n' --help --wait ;;
@@ -285,6 +286,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-vcctl revert") printf '%s\n' --dry-run --help --yes ;;
     "sp-vcctl clone") printf '%s\n' --dry-run --help '--suffix=TEXT' ;;
     "sp-vcctl forget") printf '%s\n' --dry-run --help --yes ;;
+    "sp-vcctl end") printf '%s\n' --dry-run --help --yes ;;
     "sp-volume ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-volume list") printf '%s\n' --help ;;
     "sp-volume show") printf '%s\n' --help ;;
@@ -311,7 +313,7 @@ _sp_options() { # command, verb: its options, one a line
 _sp_verbs() { # command: its verbs
   case "$1" in
     sp-audit) echo list verify ;;
-    sp-backup) echo store run status verify prune delete list fetch extract ;;
+    sp-backup) echo store run status verify prune delete list fetch extract open ;;
     sp-balance) echo plan apply cancel status ;;
     sp-cert) echo list trust authorities scraper ;;
     sp-check) echo cluster node disk care sites monitor ;;
@@ -341,7 +343,7 @@ _sp_verbs() { # command: its verbs
     sp-token) echo list whoami create update rotate revoke resume ;;
     sp-top) echo volumes disks servers nodes threads ;;
     sp-usage) echo volumes tag tenants templates ;;
-    sp-vcctl) echo config status plan run tier take hold release revert clone forget ;;
+    sp-vcctl) echo config status plan run tier take hold release revert clone forget end ;;
     sp-volume) echo list show status space info create resize move rebase moving rename update freeze delete deleted undelete export import sparsify ;;
   esac
 }

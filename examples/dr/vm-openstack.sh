@@ -61,7 +61,10 @@ nova() { # path, body of a POST
       401) open_session "$session" ;;
       429 | 503) sleep "$try" ;;
       # An action may have begun although its answer was lost.
-      000 | 5??) if [ $# = 1 ]; then sleep "$try"; else break; fi ;;
+      000 | 5??)
+        [ $# = 1 ] || break
+        sleep "$try"
+        ;;
       *) break ;;
     esac
   done

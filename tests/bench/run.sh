@@ -42,6 +42,7 @@ parts=( # name, whether it needs root, command, title (none if the command print
   "points|root|points|Recovery points"
   "sites||sites_bench.sh|Other sites"
   "backup||backup_bench.sh|Backups"
+  "open|root|backup_open_bench.sh|An opened backup"
   "streams||streams|Streams, images and moves"
   "idle|root|idle.sh|An idle cluster"
   "metrics||scrape.sh|Metrics"

@@ -154,13 +154,13 @@ changed() { assert_equal "$(sort changes)" "$(printf '%s\n' "$@")"; }
 
 @test "OpenNebula: a virtual machine that was off at the lost site stays off, also in a test" {
   command -v xmllint >/dev/null || skip "xmllint is not here"
-  echo 'halted berlin one-img-3-12-0' >12
+  echo 'halted berlin one-img-3-12-0' >./12
   echo '12 13' >opennebula.twins
   for call in 'start real' 'check real' 'start test'; do
     # shellcheck disable=SC2086 # two words
     run -90 ./vm-opennebula.sh $call nvm=12 one-img-3-12-0
   done
-  echo 'off berlin one-img-3-12-0' >12
+  echo 'off berlin one-img-3-12-0' >./12
   SP_DR_WAS=off run -90 ./vm-opennebula.sh start real nvm=12 one-img-3-12-0
   ./vm-opennebula.sh start real nvm=12 one-img-3-12-0
   assert_equal "$(cat 12)" 'on rome one-img-3-12-0'

@@ -55,7 +55,7 @@ sp_fuzz(disk SOURCES storage/store/recovery.cc storage/store/state_replay.cc sto
 sp_fuzz(saved SOURCES storage/store/saved_index.cc storage/store/recovery_saved.cc storage/store/state_saved.cc storage/store/recovery.cc storage/store/state_replay.cc storage/store/records.cc
   storage/store/index.cc storage/store/slot_table.cc storage/store/table_pages.cc USES store)
 sp_fuzz(stream SOURCES backup/stream/stream_format.cc USES stream)
-sp_fuzz(backup SOURCES backup/stores/format.cc backup/stores/part_reader.cc backup/stores/upload.cc backup/stream/stream_format.cc USES stores)
+sp_fuzz(backup SOURCES backup/stores/format.cc backup/stores/part_index.cc backup/stores/part_reader.cc backup/stores/upload.cc backup/stream/stream_format.cc USES stores)
 sp_fuzz(sections SOURCES backup/volumecare/sections.cc backup/volumecare/policy.cc backup/volumecare/retention.cc backup/sites/dr_plan.cc USES sites)
 sp_fuzz(config SOURCES tools/cli/config.cc tools/cli/config_parse.cc USES cli)
 sp_fuzz(api SOURCES api/value.cc api/fields.cc mgmt/requests/context.cc mgmt/planning/policy.cc mgmt/planning/views.cc mgmt/planning/snapshot_names.cc mgmt/requests/take_snapshots.cc mgmt/service/dispatch.cc

@@ -1,7 +1,9 @@
 // Fuzz target of what sp-backup reads from a store: the names of objects, point files, and parts.
+#include "backup/stores/part_index.h"
 #include "backup/stores/part_reader.h"
 #include "backup/stores/upload.h"
 #include "fuzz/parsers.h"
+#include "platform/base/checksum.h"
 
 namespace {
 
@@ -58,9 +60,33 @@ bool read_part(Bytes input) {
   }
 }
 
-constexpr test::Parser parsers[] = {parse_name<PartName>, parse_name<PointName>,
-                                    parse_name<NoteName>, parse_point_file,
-                                    resume_upload,        read_part};
+// The input is the index of a part with 1 KiB of frames for 1 MiB of a volume. It gets the right
+// checksum, or no changed input would pass.
+bool read_index(Bytes input) {
+  constexpr size_t unchecked_bytes = 16;
+  constexpr uint64_t frame_bytes = 1024, end = 1U << 20;
+  if (input.size() < index_footer_bytes) return false;
+  StoredSnapshot snapshot;
+  snapshot.parts.push_back({.end = end, .size_bytes = frame_bytes + input.size()});
+  const uint64_t crc = crc64(input.first(input.size() - unchecked_bytes),
+                             crc64(as_bytes(part_label("", snapshot.parts[0]))));
+  std::string tail(as_text(input));
+  tail.replace(tail.size() - unchecked_bytes, sizeof crc, as_text(struct_bytes(crc)));
+  const auto index = decode_part_index(tail, snapshot, 0);
+  if (!index.ok()) return false;
+  for (const Frame& frame : index->frames) require(frame.at + frame.size_bytes <= frame_bytes);
+  for (const Extent& extent : index->extents)
+    require(extent.offset < extent.end() && extent.end() <= end);
+  return true;
+}
+
+constexpr test::Parser parsers[] = {parse_name<PartName>,
+                                    parse_name<PointName>,
+                                    parse_name<NoteName>,
+                                    parse_point_file,
+                                    resume_upload,
+                                    read_part,
+                                    read_index};
 
 }  // namespace
 

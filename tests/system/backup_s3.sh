@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# backup_s3.sh: backup_test.sh against the S3 server of SeaweedFS, in a network namespace that has only loopback. It needs root, and the program `weed`
+# backup_s3.sh [TEST]: backup_test.sh or TEST against the S3 server of SeaweedFS, in a network namespace that has only loopback. It needs root, and the program `weed`
 # in PATH, or micromamba to install it.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -10,7 +10,7 @@ if [ "${1:-}" != --inside ]; then
     echo "backup_s3: skipped: install SeaweedFS" >&2
     exit 77
   }
-  exec unshare --net "$0" --inside
+  exec unshare --net "$0" --inside "$@"
 fi
 ip link set lo up
 unset "${!AWS_@}" http_proxy HTTP_PROXY
@@ -40,4 +40,4 @@ policy='{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Principal": 
   "Resource": "arn:aws:s3:::backups/*", "Condition": {"StringEquals": {"aws:username": "writer"}}}]}'
 curl -sS --fail-with-body -X PUT --aws-sigv4 aws:amz:us-east-1:s3 --user key:secret -H 'Content-Type: text/plain' \
   -H "x-amz-content-sha256: $(printf %s "$policy" | sha256sum | cut -c1-64)" --data-binary "$policy" 'http://127.0.0.1:8333/backups?policy='
-WRITER=writer BUCKET=s3:backups REMOTES=$dir/remotes "$root/tests/system/backup_test.sh"
+WRITER=writer BUCKET=s3:backups REMOTES=$dir/remotes "$root/tests/system/${2:-backup_test.sh}"

@@ -6,8 +6,7 @@
 # shellcheck disable=SC1091,SC2154,SC2016 # what one_cluster.sh sets and evaluates
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
-cd "$dir"
-real=$(command -v rclone) || fail "rclone is missing"
+. "$root/tests/system/backup_steps.sh"
 mkdir bin bucket plain
 kind='alias'
 [ -z "${BUCKET:-}" ] || kind=crypt
@@ -40,41 +39,6 @@ is_killed_at() { # number, argument of sp-backup...
   [ "$code" = 137 ]
 }
 
-example() { # page, heading, number of the block: its lines
-  awk -v heading="$2" -v wanted="$3" '/^\.S[hs] / { is_in = substr($0, 5) == heading } /^\.Ed/ { prints = 0 } prints { gsub(/\\e/, "\\"); print }
-    is_in && /^\.Bd/ && ++count == wanted { prints = 1 }' "$root/man/$1" | grep '' || fail "$1 has no example $3 under '$2'"
-}
-follow() { example "$@" | bash -euo pipefail; }
-rows() { "$@" --format=tsv --no-header; }
-same() { [ "$1" = "$2" ] || fail "$3: '$1', not '$2'"; }
-refused() { # exit code, message, command...
-  local code=0
-  "${@:3}" >said.log 2>&1 || code=$?
-  same "$code" "$1" "the exit code of ${*:3}"
-  grep -qF -- "$2" said.log || fail "'$2' is missing"
-}
-set_store() { printf '[store:%s]\npath = %s\nmin-delete-delay = 0\n' "$1" "$2" | sp-backup store set "$1" - "${@:3}"; }
-new_cluster() {
-  cluster up --nodes 1 --disks 1 --size 1G >/dev/null
-  cp -p rclone.conf cluster/
-}
-change() { # volume, command of qemu-io...: on the volume and on its file
-  local words=() command
-  for command in "${@:2}"; do words+=(-c "$command"); done
-  timeout 100 sp-attach "$1" --socket "$dir/nbd" >attach.log 2>&1 &
-  wait_for '[ -S nbd ]'
-  qemu-io -f raw "${words[@]}" "nbd+unix:///?socket=$dir/nbd" >/dev/null
-  qemu-io -f raw "${words[@]}" "$1" >/dev/null
-  kill $!
-  wait $! || true
-  rm -f nbd
-}
-extracts() { # store, entity, volume...
-  rm -rf out
-  sp-backup extract "$1" "$2" latest out >/dev/null
-  for volume in "${@:3}"; do cmp "$volume" "out/$volume.raw"; done
-}
-take() { sp-vcctl take "$1" >/dev/null; }
 upload() { take "$1" && rows sp-backup run vault "$@" | cut -f4; }
 
 echo "setting up, by the manual"
@@ -199,6 +163,10 @@ if [ -n "${WRITER:-}" ]; then
   objects | cmp - before
   same "$(upload small --rclone-config writer.conf)" increment "the upload without the right to delete"
 fi
+
+echo "a prune keeps the point of an unfinished fetch"
+same "$(rows sp-backup prune vault vmid=17 --dry-run | grep -c full)" 0 "full copies to delete"
+for volume in $(sp-volume list --json | jq -r '.[].name | select(endswith(".receiving"))'); do sp-volume delete "$volume" "$volume" --now >/dev/null; done
 
 echo "a prune is killed at each step"
 # Each attempt makes one change more than those before it have left.

@@ -131,7 +131,7 @@ same "$(template_of a-clone)" hdd "the template of a clone"
 for disk in a b; do sp-volume delete $disk-clone --yes --now >/dev/null; done
 undo=$(sp-vcctl revert vmid=1 "${slots[0]}" --yes --json | jq -r .before)
 same "$(rows sp-vcctl status | cut -f1,2 | xargs)" "vmid=1 p" "the policy on the way back"
-wait_for 'sp-vcctl revert vmid=1 "$undo" --yes >/dev/null 2>errors'
+wait_for "sp-vcctl revert vmid=1 '$undo' --yes >/dev/null 2>errors"
 has a "a.$hour"
 is_home() { [ "$(template_of a) $(template_of b)" = "ssd ssd" ] && [ -z "$(others)" ]; }
 wait_for is_home

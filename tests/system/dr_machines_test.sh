@@ -98,7 +98,8 @@ is_refused() {
   says "$1"
   same "$(state here) $(called stop)" "running 0" "after a refusal"
 }
-is_refused "the last test has failed"
+expect 0 sp-dr switch shop --to rome --dry-run
+says "the last test has failed"
 expect 0 there sp-dr test shop
 chmod -x there/dr/vm
 is_refused "chmod +x"

@@ -9,6 +9,7 @@
 #              For --add and --upgrade, the real sp-setup-plan decides (the real ones: life_test.sh)
 #   sp-watch   checks its verb and options with the real program (the real one: watch_test.sh)
 #   sp-attach  serves a socket. mkfs.ext4 writes a real file system through it, and mount checks that file system
+#   setfacl    names the user of the test
 #   sp-node raise-level  is real, but a new cluster has the newest level, and must say that it has this level already
 # shellcheck disable=SC1090,SC1091,SC2016,SC2154 # what one_cluster.sh sets
 set -Eeuo pipefail
@@ -53,6 +54,7 @@ apt-get() {
   for word in "${@:2}"; do
     case $word in
       -y | --reinstall | --no-install-recommends) ;;
+      rclone) command -v rclone ;;
       ./*.deb) cp "$word" "$dir/installed$SP_NODE" ;;
       *) sed -n "/^need_all/,/^}/p" "$root/cmd/sp-watch.sh" | grep -E ":$word([ ;\"]|\$)" >/dev/null || fail "apt-get: '$word' is unknown" ;;
     esac
@@ -75,6 +77,10 @@ systemctl() {
   local verb=$1 unit service services=()
   [[ $verb =~ ^(restart|try-restart|enable|start)$ ]] || fail "systemctl $verb has no stand-in"
   for unit in "${@:2}"; do
+    if [[ $unit == *.timer ]]; then
+      [ -e "$root/packaging/systemd/${unit/@*./@.}" ] || fail "there is no unit $unit"
+      continue
+    fi
     [ -e "$root/packaging/systemd/${unit/@*/@}.service" ] || fail "there is no unit $unit"
     [ "$verb" != enable ] || continue
     service=${unit#sp-} service=${service%@*}
@@ -145,6 +151,8 @@ sp-setup() {
   sp-status --wait healthy
 } >"$dir/setup.log"
 
+setfacl() { command setfacl "${@//u:sp-backup:/u:$(id -un):}"; }
+
 sp-node() {
   if [ "$1" = raise-level ]; then
     [[ $(command sp-node "$@" 2>&1 || true) == *"level is $2 already" ]] || fail "sp-node $*: that is not the newest level"
@@ -198,13 +206,15 @@ printed default
 run_block Watch
 
 run_block 'Back up'
-[ "$(stat -c %a "$dir/backup/web1.mon")" = 600 ]
+run_block 'Back up'
+printed 'web1.* ok'
+run_block 'Back up'
 cp "$dir/monday" "$dir/tuesday"
 seq -f '%4095g' 1 >"$dir/change"
 dd if="$dir/change" of="$dir/tuesday" conv=notrunc status=none
 nbdcopy "$dir/change" "$(uri "$dir/dev/storpool/web1")"
 run_block 'Back up'
-[ "$(stat -c %s "$dir/backup/web1.tue")" -lt "$(stat -c %s "$dir/backup/web1.mon")" ]
+printed increment
 run_block 'Back up'
 sp-state show "$dir/backup/state" >/dev/null
 
@@ -258,9 +268,13 @@ sp-volume delete web1 --yes >/dev/null
 run_block Recover
 holds web1 tuesday
 run_block Recover
-holds web1-monday monday
+holds web1-clone tuesday
+sp-volume delete web1 --yes --now >/dev/null
+sp-vcctl forget web1 all --yes >/dev/null 2>&1
 run_block Recover
-holds restored tuesday
+holds web1 tuesday
+run_block Recover
+cmp images/web1.raw "$dir/tuesday"
 
 [ "$blocks_run" -eq "$(wc -l <"$dir/sections")" ] || fail "the guide has blocks after block $blocks_run, which this test does not run"
 echo "all $blocks_run blocks of the guide work"

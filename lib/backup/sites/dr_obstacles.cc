@@ -236,12 +236,9 @@ void judge_hook(const Ledger& ledger, const care::Tags& pairs, const Status& fil
         fmt::format("{}; repair that, and run 'sp-dr check {}' there", trial.fault, plan));
     return;
   }
-  // A test can also fail for a reason of its own, which a later success rules out.
-  const int64_t worked_s = std::max(trial.has_run ? trial.time_s : 0,
-                                    ledger.work.how == "switch" ? ledger.work.begun_s : 0);
   if (tested_s != 0 && !has_passed_test)
-    (worked_s >= tested_s ? found.remarks : found.concerns)
-        .push_back(fmt::format("the last test has failed; run 'sp-dr test {}' there", plan));
+    found.remarks.push_back(
+        fmt::format("the last test has failed; run 'sp-dr test {}' there", plan));
   const bool is_tried = trial.time_s != 0 && std::abs(now_s - trial.time_s) <= trial_valid_s;
   if (!is_tried)
     found.untried_hook = fmt::format(

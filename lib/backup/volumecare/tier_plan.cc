@@ -128,8 +128,9 @@ std::string tier_problem_of(const Estate& estate, const Series& series, const Po
   for (const Point& point : series)
     for (const Row& row : point.snapshots)
       if (const std::string_view why = row.tag(tag::tier_fault); !why.empty())
-        return fmt::format("its older points do not move to template '{}': {}", policy.tier,
-                           reason_from_tag(why));
+        return fmt::format(
+            "its older points do not move to template '{}'; the last attempt found: {}",
+            policy.tier, reason_from_tag(why));
   const int64_t late_s = latest_s - tier_late_after_s;
   if (estate.copied_s > late_s || steps_of(estate, series, policy, {.host_s = late_s}).empty())
     return "";

@@ -1102,7 +1102,7 @@ groups:
         labels: {severity: critical, source: management}
         annotations:
           summary: 'copies at site {{ $labels.site }} are not what was sent'
-          when: 'The copy of a virtual machine or backup at another site or in a store differs from the original or is damaged. The command "sp-replicate verify" or "sp-backup verify" found this.'
+          when: 'The copy of a virtual machine or backup at another site or in a store differs from the original or is damaged. The command "sp-replicate verify", "sp-backup verify" or "sp-backup prune" found this.'
           fix: 'sp-check sites'
       - alert: SiteFarBehind
         expr: |
@@ -1189,7 +1189,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: '{{ $value | printf "%.0f" }} machines or volumes have lost their policy'
-          when: 'A volume had recovery points (scheduled snapshots), but no retention policy applies to it any more, so it gets no new ones. This can happen after a template was renamed or the volume was moved.'
+          when: 'A volume had recovery points (scheduled snapshots), but no retention policy applies to it any more, so it gets no new ones. This can happen after a template was renamed or the volume was moved. The alarm also fires if the policy no longer names a site or a store that has copies.'
           fix: 'sp-check care'
       - alert: CareStopped
         expr: |

@@ -5,12 +5,15 @@
 #include <algorithm>
 
 #include "backup/stores/fetch.h"
+#include "backup/stores/in_use.h"
 
 namespace sp::year {
 
 namespace {
 
 constexpr size_t model_part_bytes = 1024;  // about four blocks
+constexpr size_t model_frame_bytes = 2 * limits::block_bytes;
+constexpr uint32_t blocks_read_in_place = 64;
 
 struct ContentTarget final : stores::ReplayTarget {
   Task<Status> write(const stores::Record& record) override {
@@ -59,6 +62,7 @@ sites::Report Backups::run(ModelSite& site, stores::RunOptions options) {
     if (row.tags.contains(care::tag::slot) && !taken_.contains(api::identity_of(map, row)))
       taken_[api::identity_of(map, row)] = site.cluster.content_of(id);
   options.parts.part_bytes = model_part_bytes;
+  options.parts.frame_bytes = model_frame_bytes;
   const auto home = site.home();
   auto task = stores::upload_due_points(*home, store, config, std::move(options));
   if (!finishes(task)) return {.trouble = killed()};
@@ -77,15 +81,21 @@ Result<stores::Verdicts> Backups::verify(ModelSite& site) {
   return finishes(task) ? task.take() : killed();
 }
 
-Result<std::vector<Content>> Backups::fetch(ModelSite& site, const std::string& id, bool full) {
-  stores::Catalogue catalogue(store);
+Result<const stores::StoredPoint*> Backups::find(stores::Catalogue& catalogue,
+                                                 const std::string& id) {
   SP_CHECK(calendar_.wait(catalogue.read({})));
   const auto point = std::ranges::find(catalogue.points(), id,
                                        [](const stores::StoredPoint& one) { return one.name.id; });
   if (point == catalogue.points().end()) return Error(Code::not_found, "it is not listed");
+  return &*point;
+}
+
+Result<std::vector<Content>> Backups::fetch(ModelSite& site, const std::string& id, bool full) {
+  stores::Catalogue catalogue(store);
+  SP_TRY(const stores::StoredPoint* const point, find(catalogue, id));
   const auto home = site.home();
   const stores::FetchOptions options{store_name, site.cluster.map().templates.begin()->first, full};
-  auto task = stores::fetch_point(*home, catalogue, &*point, options);
+  auto task = stores::fetch_point(*home, catalogue, point, options);
   SP_CHECK(finishes(task) ? task.take() : killed());
   std::vector<Content> contents;
   for (const VolumeId snapshot : present_snapshots(*home, *point, options))
@@ -100,36 +110,79 @@ std::vector<ListedPoint> Backups::listed() {
   std::vector<ListedPoint> all;
   for (const stores::StoredPoint& point : catalogue.points()) {
     all.push_back({point.index->cluster(), point.entity(), point.slot(), point.name.id,
-                   point.tag(care::tag::policy), point.is_full()});
+                   point.tag(care::tag::policy), point.is_full(),
+                   point.is_damaged() || point.builds_on_unreadable});
     for (const stores::StoredSnapshot& snapshot : point.file.snapshots)
       all.back().contents.push_back(taken_.at(snapshot.identity));
   }
   return all;
 }
 
-Status Backups::check_point(const stores::StoredPoint& point) {
-  SP_TRY(const auto chains, calendar_.wait(get_chains(*point.index, point.name.id)));
+Task<Status> Backups::check_point(const stores::StoredPoint* point) {
+  SP_AWAIT(const auto chains, get_chains(*point->index, point->name.id));
   for (const stores::Chain& chain : chains) {
     ContentTarget target;
-    SP_CHECK(calendar_.wait(replay(calendar_.host, *point.index, chain, {}, target, {})));
+    SP_AWAIT_CHECK(replay(calendar_.host, *point->index, chain, {}, target, {}));
     if (target.content != taken_.at(chain.back().identity))
-      return Error(Code::failed, fmt::format("the backup of {} differs", chain.back().name));
+      co_return Error(Code::failed, fmt::format("the backup of {} differs", chain.back().name));
   }
-  return {};
+  co_return {};
+}
+
+std::map<std::string, Status> Backups::restores() {
+  stores::Catalogue catalogue(store);
+  if (const Status read = calendar_.wait(catalogue.read({})); !read.ok()) return {{"", read}};
+  std::map<std::string, Status> outcomes;
+  for (const auto& one : catalogue.unreadable()) outcomes[one.name.id] = one.why;
+  for (const stores::StoredPoint& point : catalogue.points())
+    outcomes[point.name.id] = calendar_.wait(check_point(&point));
+  return outcomes;
 }
 
 Status Backups::check_restores() {
-  stores::Catalogue catalogue(store);
-  SP_CHECK(calendar_.wait(catalogue.read({})));
   Status damage;
-  for (const auto& one : catalogue.unreadable()) damage = Error(Code::damaged, one.why);
-  for (const stores::StoredPoint& point : catalogue.points()) {
-    Status status = check_point(point);
+  for (const auto& [id, status] : restores()) {
     if (status.ok()) continue;
     if (status.error().code() != Code::damaged) return status;
-    damage = std::move(status);
+    damage = status;
   }
   return damage;
+}
+
+Result<size_t> Backups::read_in_place(const std::string& id) {
+  stores::Catalogue catalogue(store);
+  SP_TRY(const stores::StoredPoint* const point, find(catalogue, id));
+  SP_TRY(const auto chains, calendar_.wait(get_chains(*point->index, id)));
+  stores::MemoryCache cache;
+  stores::PartSource source(calendar_.host, *point->index, cache);
+  size_t lost = 0;
+  for (const stores::Chain& chain : chains) {
+    stores::ChainReader reader(source, chain);
+    const Content& taken = taken_.at(chain.back().identity);
+    for (uint32_t block = 0; block < blocks_read_in_place; ++block) {
+      std::array<std::byte, limits::block_bytes> bytes{};
+      SP_TRY(const auto losses, calendar_.wait(reader.read(block * bytes.size(), bytes)));
+      if (!losses.empty())
+        ++lost;
+      else if (load<uint64_t>(bytes) != (taken.contains(block) ? taken.at(block).stamp : 0))
+        return Error(Code::failed, fmt::format("block {} of {} differs", block, chain.back().name));
+    }
+  }
+  return lost;
+}
+
+Status Backups::restore_during_prune(ModelSite& site, const std::string& id,
+                                     sites::Report& pruned) {
+  stores::Catalogue catalogue(store);
+  SP_TRY(const stores::StoredPoint* const point, find(catalogue, id));
+  stores::UseMark mark(calendar_.host.host(), *point);
+  SP_CHECK(calendar_.wait(mark.put()));
+  Task<Status> early = check_point(point);
+  pruned = prune(site, {.past_brake = true});
+  SP_CHECK(calendar_.wait(std::move(early)));
+  Status late = calendar_.wait(check_point(point));
+  calendar_.wait(mark.remove());
+  return late;
 }
 
 }  // namespace sp::year

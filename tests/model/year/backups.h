@@ -14,6 +14,7 @@ constexpr char store_name[] = "vault";
 struct ListedPoint {
   std::string cluster, entity, slot, id, policy;
   bool is_full = false;
+  bool is_marked = false;         // as damaged or unreadable
   std::vector<Content> contents;  // as they were taken
 };
 
@@ -32,6 +33,11 @@ class Backups {
   std::vector<ListedPoint> listed();  // the oldest first
   // Code::damaged if a listed point cannot be restored, and Code::failed if one differs.
   Status check_restores();
+  std::map<std::string, Status> restores();  // of the listed points, by their ids
+  // Reads each block as an opened backup does. Yields how many are lost; Code::failed: one differs.
+  Result<size_t> read_in_place(const std::string& id);
+  // The restore begins as sp-backup begins it, and a prune runs while it reads.
+  Status restore_during_prune(ModelSite& site, const std::string& id, sites::Report& pruned);
 
   MemoryStore store;
   care::StoreConfig config;
@@ -39,7 +45,8 @@ class Backups {
 
  private:
   bool finishes(AnyTask& task);
-  Status check_point(const stores::StoredPoint& point);
+  Task<Status> check_point(const stores::StoredPoint* point);
+  Result<const stores::StoredPoint*> find(stores::Catalogue& catalogue, const std::string& id);
 
   Calendar& calendar_;
   std::map<std::string, Content> taken_;  // by identity

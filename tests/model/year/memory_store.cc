@@ -23,14 +23,31 @@ Task<Status> MemoryStore::put(std::string path, std::string content) {
   SP_AWAIT_RETURN(step());
 }
 
+Result<std::string> MemoryStore::content_of(const std::string& path) const {
+  const auto found = objects.find(path);
+  if (found == objects.end()) return std::string();
+  if (found->second.changed_s >= archived_before_s) return found->second.content;
+  return Error(Code::unreachable, path + " is archived").because(Reason::forbidden);
+}
+
 Task<Result<std::string>> MemoryStore::get(std::string folder, stores::Names names,
                                            size_t bytes_max) {
   SP_AWAIT_CHECK(step());
   std::string all;
-  for (auto name = names.rbegin(); name != names.rend(); ++name)
-    if (const auto found = objects.find(folder + *name); found != objects.end())
-      all += found->second.content;
+  for (auto name = names.rbegin(); name != names.rend(); ++name) {
+    SP_CO_TRY(const std::string content, content_of(folder + *name));
+    all += content;
+  }
+  downloaded_bytes += std::min(all.size(), bytes_max);
   co_return all.substr(0, bytes_max);
+}
+
+Task<Result<std::string>> MemoryStore::get_range(std::string path, uint64_t offset, size_t size) {
+  SP_AWAIT_CHECK(step());
+  SP_CO_TRY(std::string content, content_of(path));
+  content = content.substr(std::min<size_t>(offset, content.size()), size);
+  downloaded_bytes += content.size();
+  co_return content;
 }
 
 Task<Result<stores::Objects>> MemoryStore::list(std::string folder, Depth depth) {

@@ -23,15 +23,19 @@ class MemoryStore final : public stores::ObjectStore {
 
   Task<Status> put(std::string path, std::string content) override;
   Task<Result<std::string>> get(std::string folder, stores::Names names, size_t bytes_max) override;
+  Task<Result<std::string>> get_range(std::string path, uint64_t offset, size_t size) override;
   Task<Result<stores::Objects>> list(std::string folder, Depth depth) override;
   Task<Status> remove(std::string folder, stores::Names names) override;
 
   std::map<std::string, Stored> objects;
   Faults faults;
+  int64_t archived_before_s = 0;  // older objects are listed, and cannot be read
+  uint64_t downloaded_bytes = 0;
   uint64_t steps = 0;  // each operation has one before its effect, and a change one after it
 
  private:
   Task<Status> step();
+  Result<std::string> content_of(const std::string& path) const;  // empty: there is none
   uint64_t below(uint64_t limit) { return calendar_.host.host().random.below(limit); }
   Calendar& calendar_;
 };

@@ -1,91 +1,8 @@
 // Single stories of a store: each verb is killed at each step, and each object is damaged.
-#include <doctest/doctest.h>
-#include <fmt/format.h>
-
-#include <algorithm>
-
-#include "backup/volumecare/run.h"
-#include "model/year/backups.h"
-#include "model/year/two_sites.h"
-#include "tools/check/judge.h"
+#include "model/year/shop.h"
 
 namespace sp::year {
 namespace {
-
-using std::chrono::days;
-
-// Berlin has one machine with two volumes, and backs it up. Rome is a new cluster.
-struct Shop : TwoSites {
-  explicit Shop(const std::string& settings = "every = 0\nmin-delete-delay = 0\n")
-      : TwoSites("vmid=7"), backups(berlin.cluster.calendar(), settings) {
-    set_rules("last = 1\n");
-    REQUIRE(backups.set_store(berlin).ok());
-    REQUIRE(backups.set_store(rome).ok());
-    for (const char* const name : {"root", "data"}) create(berlin, name, R"("vmid":"7")");
-    for (uint32_t block = 2; block < 36; block += 2) change(block);
-  }
-  void set_rules(const std::string& rules) {
-    const std::string head =
-        "[volumecare]\nmode = primary\nremote = vault\n[template:all]\npolicy = gold\n"
-        "[policy:gold]\nevery = 1h\n";
-    store(berlin, care::config_bucket, {{care::config_key, head + rules}});
-  }
-  void change(uint32_t block, bool to_zeros = false) {
-    if (const map::Volume* const row = berlin.cluster.map().find_volume("data"))
-      berlin.cluster.write(row->id, block, {to_zeros ? 0 : ++stamp});
-  }
-  static void run_care(ModelSite& site) {
-    REQUIRE(!keeper::run_policies(site, site, {.past_brake = true}).take().ended_by);
-  }
-  void next_point(std::chrono::seconds later = days(1)) {
-    pass(later);
-    change(2 + 2 * (stamp % 17), true);
-    change(1 + stamp % 50);
-    run_care(berlin);
-  }
-  // The kinds of what was uploaded.
-  std::string upload(stores::RunOptions options = {}) {
-    const sites::Report report = backups.run(berlin, std::move(options));
-    REQUIRE_EQ(trouble(report.status()), "");
-    std::string kinds;
-    for (const sites::Outcome& one : report.outcomes) kinds += one.how;
-    return kinds;
-  }
-  void add_chain(int length) {
-    for (int n = 0; n < length; ++n) {
-      next_point();
-      REQUIRE_EQ(upload({.full = n == 0}), n == 0 ? "full" : "increment");
-    }
-  }
-  size_t left_after_prune() {
-    REQUIRE_EQ(trouble(backups.prune(berlin).status()), "");
-    REQUIRE_EQ(trouble(backups.check_restores()), "");
-    return backups.listed().size();
-  }
-  std::string faults() {
-    const auto verdicts = backups.verify(berlin);
-    REQUIRE(verdicts.ok());
-    std::string all;
-    for (const stores::Verdict& one : *verdicts)
-      all += fmt::format("{}", fmt::join(one.faults, " "));
-    return all;
-  }
-  std::string alarms() {
-    std::string all;
-    for (const check::Item& item : judge_sites(*check::look_at_care(berlin)).items)
-      if (item.level != check::Level::ok && item.text.find("vault") != std::string::npos)
-        all += item.text;
-    return all;
-  }
-  void erase_objects(const std::string& part_of_name) {
-    std::erase_if(backups.store.objects, [&](const auto& object) {
-      return object.first.find(part_of_name) != std::string::npos;
-    });
-  }
-
-  Backups backups;
-  uint64_t stamp = 1;
-};
 
 TEST_CASE("an upload to a store that is killed at any step, and then again, goes on") {
   size_t resumed = 0;
@@ -155,10 +72,25 @@ TEST_CASE("a fetch from a store builds on what the cluster has, and expires afte
   CHECK(shop.rome.look()->estate.points.empty());
 }
 
+// Such a part ends where the one before it ends.
+std::set<std::string> parts_without_blocks(const MemoryStore& store) {
+  std::set<std::string> paths;
+  std::map<std::string, uint64_t> ends;  // by folder
+  for (const auto& [path, object] : store.objects) {
+    const size_t name_at = path.rfind('/') + 1;
+    stores::PartName part;
+    if (part.from_text(path.substr(path.rfind('/', name_at - 2) + 1)) &&
+        std::exchange(ends[path.substr(0, name_at)], part.end) == part.end)
+      paths.insert(path);
+  }
+  return paths;
+}
+
 TEST_CASE("each missing, cut or changed object of a store is named, and gives no wrong data") {
   Shop shop;
   shop.add_chain(2);
   const auto intact = shop.backups.store.objects;
+  const std::set<std::string> blockless = parts_without_blocks(shop.backups.store);
   for (const auto& object : intact) {
     for (int kind = 0; kind < 3; ++kind) {
       shop.backups.store.objects = intact;
@@ -167,9 +99,11 @@ TEST_CASE("each missing, cut or changed object of a store is named, and gives no
       if (kind == 1) content[content.size() / 2] ^= 1;
       if (kind == 2) shop.backups.store.objects.erase(object.first);
       const Status restored = shop.backups.check_restores();
-      CHECK_MESSAGE(
-          (object.first.ends_with(".zst") ? fails_with(restored, object.first) : restored.ok()),
-          object.first);
+      const bool is_data = object.first.ends_with(".zst");
+      CHECK_MESSAGE((restored.ok() || (is_data && fails_with(restored, object.first))),
+                    object.first);
+      if (is_data && kind == 2)
+        CHECK_MESSAGE(restored.ok() == blockless.contains(object.first), object.first);
       CHECK_MESSAGE(shop.faults().find(object.first) != std::string::npos, object.first);
       if (object.first.ends_with(".json")) CHECK_EQ(shop.faults(), "");
     }

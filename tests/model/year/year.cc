@@ -29,9 +29,13 @@ bool lacks_room_of_site(const Status& status) {
 
 }  // namespace
 
-Year::Year(uint64_t seed, Tally& tally, bool with_customers, bool with_store)
-    : with_customers_(with_customers), random_(seed), tally_(tally), calendar_(seed) {
-  if (with_store) backups_ = std::make_unique<Backups>(calendar_, "every = 0\n");
+Year::Year(uint64_t seed, Tally& tally, bool with_customers, StoreUse store_use)
+    : with_customers_(with_customers),
+      store_use_(store_use),
+      random_(seed),
+      tally_(tally),
+      calendar_(seed) {
+  if (store_use != StoreUse::none) backups_ = std::make_unique<Backups>(calendar_, "every = 0\n");
   build_site(0);
   build_site(1);
   if (with_customers) set_up_customers();
@@ -75,8 +79,8 @@ void Year::store_policies(Place& place) {
   std::string text = fmt::format(
       "[volumecare]\nmode = primary_backup\nremote = {} {}\npace = 1000\n[template:{}]\npolicy = "
       "gold\n[policy:gold]\nevery = 1d\nlast = {}\nmonthly = {}  # a comment\n",
-      site_names[index_of(other_than(place))], backups_ ? store_name : "", place.template_name,
-      gold.last, gold.monthly);
+      site_names[index_of(other_than(place))], backups_ && place.names_store ? store_name : "",
+      place.template_name, gold.last, gold.monthly);
   if (gold.after_delete_s != 0) text += fmt::format("after-delete = {}s\n", gold.after_delete_s);
   if (gold.remote_after_delete_s != 0)
     text += fmt::format("remote.after-delete = {}s\n", gold.remote_after_delete_s);
@@ -151,7 +155,8 @@ void Year::run_timers() {
   for (Place& place : places_)
     if (place.timers_run) run_care(place);
   for (Place& place : places_) judge(place);
-  if (backups_) use_store();
+  if (store_use_ == StoreUse::with_faults) use_store();
+  if (store_use_ == StoreUse::with_mishaps) use_store_with_mishaps();
   for (Place& place : places_)
     if (place.timers_run && link_is_up_) run_replication(place);
 }

@@ -19,10 +19,13 @@ namespace sp::year {
 // How often each thing has worked: a year in which nothing happens proves nothing.
 using Tally = std::map<std::string, uint64_t>;
 
+// With faults, its operations fail. With mishaps, it loses and archives objects.
+enum class StoreUse { none, with_faults, with_mishaps };
+
 class Year {
  public:
   // With customers, tenants and two clouds work beside all that, and no site is destroyed.
-  Year(uint64_t seed, Tally& tally, bool with_customers, bool with_store);
+  Year(uint64_t seed, Tally& tally, bool with_customers, StoreUse store_use);
   // What went wrong, with the steps that led there; empty: nothing.
   std::string live();
 
@@ -33,6 +36,8 @@ class Year {
     std::string template_name;  // that the policies name
     std::string template_now;   // the name that this template has today
     bool timers_run = true;
+    bool names_store = true;          // in its policies
+    std::set<MachineId> backed_up{};  // those of its machines that have had a backup
   };
   using Volumes = std::vector<const map::Volume*>;
   using Action = void (Year::*)(Place&);
@@ -111,7 +116,14 @@ class Year {
   void upload_to_store(Place& place);
   void prune_the_store(Place& place);
 
+  // year_mishaps.cc: what happens to a store, and what has to be known afterwards.
+  void use_store_with_mishaps();
+  void lose_object(Place& place);
+  void prune_beside_restore(Place& place);
+  void check_warnings(Place& place, const std::map<std::string, Status>& restores);
+
   const bool with_customers_;
+  const StoreUse store_use_;
   io::SeededRandom random_;
   Tally& tally_;
   Calendar calendar_;
@@ -129,6 +141,8 @@ class Year {
   std::vector<std::string> diary_;
   std::string wrong_;
 };
+
+MachineId machine_of_listed(const ListedPoint& point);
 
 constexpr char plan_number[] = "17";   // of the one machine in the plan
 constexpr uint32_t room_blocks = 640;  // that a site may take at the other

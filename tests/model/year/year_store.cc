@@ -9,13 +9,9 @@
 
 namespace sp::year {
 
-namespace {
-
 MachineId machine_of_listed(const ListedPoint& point) {
   return machine_of(point.contents[0].at(0));
 }
-
-}  // namespace
 
 bool Year::draw_store_faults() {
   MemoryStore::Faults& faults = backups_->store.faults;
@@ -40,8 +36,10 @@ void Year::upload_to_store(Place& place) {
   const auto home = place.site->home();
   if (std::exchange(backups_->store.faults, {}).lists_no_points)
     must(calendar_.wait(stores::accept_losses(*home, store_name)), "accept the loss");
-  if (!calendar_.wait(stores::recorded_losses(*home, store_name))->empty())
-    fail("the store has lost nothing, and the alarm says so");
+  if (const auto losses = calendar_.wait(stores::recorded_losses(*home, store_name));
+      !losses->empty())
+    fail(fmt::format("the store has lost nothing, but the alarm at {} says: {}", place.site->name,
+                     losses->front()));
   note(place, "store run", report.status());
   for (const sites::Outcome& one : report.outcomes)
     note(place, "stored " + one.how, one.status, one.entity + " " + one.label);
@@ -65,7 +63,9 @@ void Year::prune_the_store(Place& place) {
   const std::vector<ListedPoint> before = backups_->listed();
   const bool is_faulty = draw_store_faults();
   const sites::Report report = backups_->prune(*place.site, {.past_brake = true});
-  backups_->store.faults = {};
+  const auto home = place.site->home();
+  if (std::exchange(backups_->store.faults, {}).lists_no_points)
+    must(calendar_.wait(stores::accept_losses(*home, store_name)), "accept the loss");
   note(place, "store prune", report.status());
   for (const sites::Outcome& one : report.outcomes)
     note(place, "pruned " + one.how, one.status, one.entity + " " + one.label);

@@ -17,7 +17,7 @@ uint64_t setting(const char* name, uint64_t otherwise) {
 }
 
 void live_years(bool with_customers, std::initializer_list<const char*> must_happen,
-                bool with_store = false) {
+                StoreUse store_use = StoreUse::none) {
   constexpr uint64_t years_in_ci = 4;
   const uint64_t first = setting("SP_FIRST_YEAR", 1), years = setting("SP_YEARS", years_in_ci);
   Tally tally;
@@ -25,7 +25,7 @@ void live_years(bool with_customers, std::initializer_list<const char*> must_hap
     std::string wrong;
     {
       const Silence silence;
-      wrong = Year(seed, tally, with_customers, with_store).live();
+      wrong = Year(seed, tally, with_customers, store_use).live();
     }
     if (!wrong.empty()) FAIL_CHECK(wrong, "\nSP_FIRST_YEAR=", seed, " SP_YEARS=1 replays it");
   }
@@ -53,7 +53,14 @@ TEST_CASE("in a year with a store that fails each listed point restores equal") 
   live_years(false,
              {"stored full", "stored increment", "stored resumed", "store run refused",
               "pruned full", "pruned increment", "pruned unfinished", "store prune refused"},
-             true);
+             StoreUse::with_faults);
+}
+
+TEST_CASE("in a year with a store that loses and archives objects no loss goes unnoticed") {
+  live_years(false,
+             {"lose part", "lose point", "archive", "restore during prune", "policy drops store",
+              "marked point", "warning for a machine without a backup"},
+             StoreUse::with_mishaps);
 }
 
 }  // namespace
