@@ -147,6 +147,7 @@ TEST_CASE("a scrub that began while the clock was a year ahead goes on when it i
 TEST_CASE("a scrub that is asked for begins at once, and is over soon") {
   ClusterOptions options = quiet();
   options.serve.scrub_period = {};  // never by itself
+  options.serve.packs = false;      // packing would find the damage first
   Rig rig(options);
   for (uint64_t block = 1; block <= 20; ++block) REQUIRE(rig.write(block, 10 + block).ok());
   rig.world.run_for(seconds(1));
