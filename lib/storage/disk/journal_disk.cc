@@ -146,7 +146,11 @@ void JournalDisk::start(Call& call) {
     waiting_.push_back(&call);
     return wake();
   }
-  const bool is_direct = io::total_bytes(call.pieces) >= direct_bytes_min;
+  // A small ring is kept for small writes.
+  constexpr uint64_t writes_per_ring_min = 64;
+  const uint64_t ring_bytes = flash_.anchor.ring_pages * journal::page_bytes;
+  const bool is_direct =
+      io::total_bytes(call.pieces) >= std::min(direct_bytes_min, ring_bytes / writes_per_ring_min);
   uint64_t page = call.offset / journal::page_bytes;
   for (const Bytes piece : call.pieces) {
     SP_ASSERT(call.offset % journal::page_bytes == 0 && piece.size() % journal::page_bytes == 0);
