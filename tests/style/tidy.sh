@@ -216,6 +216,7 @@ diary='\b(no longer|used to|(was|were|been) found|formerly|previously|not kept|s
 while IFS=: read -r file line text; do
   fault "$file:$line: '$(grep -oiP -m1 "$diary" <<<"$text" | head -1)' tells a history: say what holds today; the commits have the rest"
 done < <(sources '*.md' | xargs grep -niP "$diary" /dev/null)
+tests/style/documents.sh || fault "tests/style/documents.sh: see above"
 
 # --- planted bugs, probes, points of buggify: the tables and the code name the same --------------------
 named_alike() { # table, macro in the table, macro in the code
