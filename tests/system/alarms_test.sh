@@ -88,7 +88,7 @@ dd if=/dev/zero of="$dir/soft/full" bs=1M status=none 2>/dev/null || true
 sp-volume create web --template demo --size 16M >/dev/null
 head -c 16M /dev/urandom | sp-volume import filled - --template demo --size 16M >/dev/null
 # Its server retires it at once, or tests it first.
-of_disk() { for what in 'has failed for good: replace it' 'is down'; do ! has_mail "$1 demo: disk 201 on node 2 $what" || return 0; done; return 1; }
+of_disk() { for what in 'has failed permanently: replace it' 'is down'; do ! has_mail "$1 demo: disk 201 on node 2 $what" || return 0; done; return 1; }
 wait_for 'of_disk WARNING'
 told "WARNING demo: disk 201 on node 2 $what"
 grep -qx '  begin with: sp-check disk 201' "$mail" && grep -qx 'To: ops@example.org' "$mail" || fail "$(cat "$mail")"
@@ -107,8 +107,8 @@ told 'WARNING a&b: node 9 ({{ 6 }} <!channel> <b>ü Bcc: x@example.org) is down'
 [[ $(slack "$title") != *'<'* ]] || fail "Slack gets markup: $(slack "$title")"
 
 # --- a new drive ----------------------------------------------------------------------------------------
-! has_mail "RESOLVED demo: disk 201 on node 2 has failed for good: replace it" || fail "resolved, and the disk is dead"
-! has_mail "WARNING demo: disk 201 on node 2 has failed for good: replace it" || [[ $(sp-check disk 201) != *'is tested'* ]] ||
+! has_mail "RESOLVED demo: disk 201 on node 2 has failed permanently: replace it" || fail "resolved, and the disk is dead"
+! has_mail "WARNING demo: disk 201 on node 2 has failed permanently: replace it" || [[ $(sp-check disk 201) != *'is tested'* ]] ||
   fail "a new drive is asked for while the old one is tested"
 cluster stop 2 --only serve
 pull_drive
@@ -135,7 +135,7 @@ told 'CRITICAL demo: no management service is active: nothing can be changed'
 since=$SECONDS
 cluster kill 2 --only beacon
 cluster kill 3 --only beacon
-told '[SC] CRITICAL demo: no quorum: all reads and writes stand still'
+told '[SC] CRITICAL demo: no quorum: all reads and writes hang'
 
 # --- vmalert runs, and has no series --------------------------------------------------------------------
 kill -9 "$(cat "$c/run/watch-second.pid")"

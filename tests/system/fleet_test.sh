@@ -65,7 +65,7 @@ other kill 2 --only beacon
 other kill 3 --only beacon
 await 150 'grep -q NoQuorum "$dir/pager1"'
 echo "paged after $((SECONDS - since)) s"
-await 30 'titles 1 | grep -xF "[SC] CRITICAL zeta: no quorum: all reads and writes stand still"'
+await 30 'titles 1 | grep -xF "[SC] CRITICAL zeta: no quorum: all reads and writes hang"'
 
 stop {gate,alertmanager,vmalert}2
 exits 7 site acme status

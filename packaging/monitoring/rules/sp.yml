@@ -27,7 +27,7 @@ groups:
         for: 30s
         labels: {severity: critical, sc: "yes"}
         annotations:
-          summary: 'no quorum: all reads and writes stand still'
+          summary: 'no quorum: all reads and writes hang'
           when: 'The beacons (monitors) have no quorum, so all reads and writes hang. Either a beacon reports that it has no quorum, or most nodes answer and none of them reports a quorum.'
           fix: 'sp-status'
           see: 'NO-QUORUM STATE-LOST'
@@ -287,7 +287,7 @@ groups:
           unless on (cluster, node) last_over_time(sp_cluster_node_maintenance[30s]) == 1
         labels: {severity: warning, source: management}
         annotations:
-          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} has failed for good: replace it'
+          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} has failed permanently: replace it'
           when: 'A disk has failed permanently and was retired. Its node is not in maintenance.'
           fix: 'sp-check disk {{ $labels.disk }}'
           see: 'DISK-RETIRED'
@@ -731,7 +731,7 @@ groups:
           ) > 10
         labels: {severity: warning, source: node}
         annotations:
-          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} had {{ $value | printf "%.0f" }} damaged blocks within an hour; they are mended'
+          summary: 'disk {{ $labels.disk }} on node {{ $labels.node }} had {{ $value | printf "%.0f" }} damaged blocks within an hour; they are repaired'
           when: 'More than 10 damaged blocks of one disk were repaired within an hour.'
           fix: 'sp-check disk {{ $labels.disk }}'
           see: 'DISK-ERRORS'
@@ -841,7 +841,7 @@ groups:
         for: 10m
         labels: {severity: warning, source: management}
         annotations:
-          summary: 'recovery stands still with {{ $value | printf "%.0f" }} objects left'
+          summary: 'recovery hangs with {{ $value | printf "%.0f" }} objects left'
           when: 'Recovery still has objects to copy, but it makes no progress.'
           fix: 'sp-status'
           see: 'COPIES-MISSING'
