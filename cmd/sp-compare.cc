@@ -60,7 +60,7 @@ Status print(const client::Comparison& result, const cli::OutputOptions& output)
   if (silent)
     return Error(Code::unreachable, "not all copies answer; those that do are the same:" + text);
   if (of_bands)
-    return Error(Code::damaged, "stripes are not whole, or wrong; see sp-status:" + text);
+    return Error(Code::damaged, "stripes are incomplete or wrong; see sp-status:" + text);
   return Error(Code::damaged,
                "copies differ (are volumes being written? compare again at rest):" + text);
 }

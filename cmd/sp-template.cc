@@ -99,7 +99,7 @@ int delete_template(cli::Remote& remote, const Values& v) {
       for (const api::Value& row : trash->elements())
         if (row["templateName"].text_or_empty() == v.name)
           names.push_back(row["name"].text_or_empty());
-    if (!names.empty()) what += "; gone from the trash for good: " + api::some_of(names);
+    if (!names.empty()) what += "; deleted permanently from the trash: " + api::some_of(names);
   }
   return remote.destroy(v.confirmation, v.call("VolumeTemplateDescribe"),
                         cli::plain_post("VolumeTemplateDelete", v.name), what);

@@ -68,7 +68,7 @@ Status print_report(const Values& v, usage::By by) {
   const auto text =
       v.csv ? usage::as_csv(report, v.output.no_header) : usage::as_text(report, v.output);
   if (std::fwrite(text.data(), 1, text.size(), stdout) != text.size() || std::fflush(stdout) != 0)
-    return Error(Code::io, "the report is not whole: writing it failed");
+    return Error(Code::io, "the report is incomplete: writing it failed");
   std::fputs(usage::gap_warnings(report).c_str(), stderr);
   cli::OutputOptions output = v.output;
   if (v.csv) output.format = cli::Format::tsv;  // both are for programs

@@ -36,7 +36,7 @@ Status leave_room(const os::Fd& fd, const std::string& path) {
   const uint64_t reserve_bytes =
       std::min<uint64_t>(reserve_bytes_max, system.f_blocks * system.f_frsize / reserve_divisor);
   if (system.f_bavail * system.f_frsize >= reserve_bytes) return {};
-  return os::system_error("write " + path + " and leave room for the beacon", ENOSPC);
+  return os::system_error("write " + path + " and leave free space for the beacon", ENOSPC);
 }
 
 std::string mark_prefix(const std::string& path) { return path.substr(path.rfind('/') + 1) + " "; }

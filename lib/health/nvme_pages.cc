@@ -48,7 +48,7 @@ std::vector<std::string> nvme_errors(Bytes log) {
 Result<Reading> parse_nvme_pages(Bytes identify, Bytes smart_log, Bytes error_log) {
   if (identify.size() != sizeof(nvme_id_ctrl) || smart_log.size() != sizeof(nvme_smart_log) ||
       error_log.size() % sizeof(nvme_error_log_page) != 0)
-    return Error(Code::invalid, "its log pages are not whole");
+    return Error(Code::invalid, "its log pages are incomplete");
   const auto is_all = [smart_log](std::byte value) {
     return std::ranges::all_of(smart_log, [value](std::byte byte) { return byte == value; });
   };

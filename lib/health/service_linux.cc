@@ -101,9 +101,9 @@ void Service::log_changes(const Sheet& sheet) {
     for (const auto* text : {&verdict.failing, &verdict.worn, &verdict.hot, &verdict.why_unknown})
       if (!text->empty()) why += (why.empty() ? "" : "; ") + *text;
     if (why.empty())
-      host_.log.info("drive is well", {{"serial", drive.serial}});
+      host_.log.info("drive is healthy", {{"serial", drive.serial}});
     else
-      host_.log.warning("drive is not known to be well",
+      host_.log.warning("drive is not known to be healthy",
                         {{"serial", drive.serial}, {"health", word}, {"why", why}});
   }
   logged_ = std::move(logged);

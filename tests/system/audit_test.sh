@@ -63,7 +63,7 @@ exits_with 1 cp /dev/zero "$(log_of 3)/filler"
 truncate -s -8K "$(log_of 3)/filler" # less than the reserve for the beacon
 cluster start 3 >/dev/null
 for n in $(seq 12); do sp-kv set b k "$n" >/dev/null; done
-wait_for '[[ $(status_text) == *"sp-beacon on node 3 cannot write its audit log"*"leave room"*"No space"* ]]'
+wait_for '[[ $(status_text) == *"sp-beacon on node 3 cannot write its audit log"*"leave free space"*"No space"* ]]'
 rm "$(log_of 3)/filler"
 wait_for '[[ $(status_text) != *"audit log"* ]]'
 has 'length == 13' --raw --call SetBucket --dir "$(log_of 3)" || fail "records are missing, or the restart has repeated some"

@@ -55,7 +55,7 @@ read_all coded
 kill -9 $(cat "$dir"/cluster/run/*[34].pid)
 for node in 3 4; do cluster kill "$node"; done
 await status '.bands | .all > 0 and .degraded == .all and .noSpare == .all and .down == 0'
-status 'any(.warnings[]; .code == "COLUMNS-MISSING" and (.text | test("no more loss; disks 301, 401 are away")))' >/dev/null || fail "the losses are not named"
+status 'any(.warnings[]; .code == "COLUMNS-MISSING" and (.text | test("no more loss; disks 301, 401 are offline")))' >/dev/null || fail "the losses are not named"
 read_all "without two nodes"
 
 # The empty node is filled of two columns, before the third one is back.

@@ -127,14 +127,14 @@ expect 5 sp-replicate run
 says "does not accept 'gold'"
 know there 'accept = gold\nroom = 8M'
 expect 1 sp-replicate run
-says "no room"
+says "no free space"
 same "$(there sp-snap list --json)" "$before" "what is there after the refusals"
 know there 'accept = *\nmin-delete-delay = 7d\nroom = 500M'
 sp-replicate run >/dev/null
 same "$(landings)" 0 "volumes that are left"
 printf '[site:berlin]\nid = anew.b\naccept = *\n' | there sp-replicate site set berlin - >/dev/null
 expect 5 sp-replicate run
-says "made anew"
+says "created again"
 know there 'accept = *\nmin-delete-delay = 7d'
 
 # --- a point comes back as a difference; so does what was made of it over there ---

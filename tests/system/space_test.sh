@@ -39,7 +39,7 @@ wait_for 'text | grep -q "volume work waits for an answer.*% full"'
 wait_for 'text | grep -q "volume thin waits for an answer"'
 [ ! -s "$dir/work.log" ] || fail "a writer did not wait: $(cat "$dir/work.log")"
 text | grep -q 'sp-volume space' || fail "sp-status does not say what frees space: $(text)"
-wait_for 'sp-status --requests --format=tsv | grep -q "^client on node 1.work.write.*room"'
+wait_for 'sp-status --requests --format=tsv | grep -q "^client on node 1.work.write.*free space"'
 code=0
 sp-disk retrim 101 2>"$dir/said" || code=$?
 if [ "$code" -eq 0 ] || ! grep -q 'takes no discards' "$dir/said"; then fail "retrim of a file: $code, $(cat "$dir/said")"; fi

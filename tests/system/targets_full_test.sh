@@ -7,7 +7,7 @@ leave() { jobs -p | xargs -r kill 2>/dev/null; }
 name_of() { sp-target exports --json | jq -r --arg volume "$1" '.[] | select(.volume == $volume).name'; }
 url_of() { echo "iscsi://127.0.0.1:$((port + 300))/$(name_of "$1")/0"; }
 senses() { if timeout 60 "$build/tests/system/reserve_tool" iqn.2026-01.test:esx "$(url_of "$1")" retry 2>/dev/null; then echo good; fi | xargs; }
-waits() { cat "$dir"/cluster/log/*"$1"*.log | grep -c 'writes wait for room.*why'; }
+waits() { cat "$dir"/cluster/log/*"$1"*.log | grep -c 'writes wait for free space.*why'; }
 set_wait() { sp-target export "${@:2}" --wait-for-room "$1" >/dev/null; }
 
 cluster up --nodes 1 --disks 1 --size 128M --memory --targets >/dev/null

@@ -134,8 +134,9 @@ struct AttachManager::Making {
 void AttachManager::make_anew(std::unique_ptr<Making> making, bool keeps_socket) {
   const uint64_t id = making->spec.id;
   Driver* chosen = making->driver;
-  host_.log.warning("a device of an earlier attachment is made anew; what had it open gets errors",
-                    {{"volume", id}});
+  host_.log.warning(
+      "a device of an earlier attachment is created again; what had it open gets errors",
+      {{"volume", id}});
   Driver::Done create = [this, making = std::move(making)](Status status) {
     if (status.ok()) given_up_.erase(making->spec.id);
     if (!status.ok())
@@ -443,7 +444,7 @@ void AttachManager::take_down_left_behind(bool force, Done done, const std::set<
         given_up_.erase(id);
         unlink_left_behind(id);
         forget_mark(id);
-        host_.log.info("device of an earlier life taken down", {{"volume", id}});
+        host_.log.info("device of an earlier process removed", {{"volume", id}});
       } else if (sweep->first_error.ok()) {
         sweep->first_error =
             std::move(status).error().with("take down the device of volume " + std::to_string(id));

@@ -203,7 +203,7 @@ void FuseLoop::take_over_loop(uint64_t id, bool rested) {
 
 void FuseLoop::replace(uint64_t id, const Error& why) {
   host_.host().log.warning(
-      "device cannot be taken over and is made anew; what had it open gets errors",
+      "device cannot be taken over and is created again; what had it open gets errors",
       {{"volume", id}, {"why", why.message()}});
   take_down(id, true, [this, id](const Status&) {
     auto old = std::move(volumes_.at(id));

@@ -284,7 +284,7 @@ void Ublk::take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDevice
               std::move(setup->created));
         }
         host_.host().log.warning(
-            "device cannot be taken over and is made anew; what had it open gets errors",
+            "device cannot be taken over and is created again; what had it open gets errors",
             {{"volume", id}, {"why", status.error().message()}});
         const auto make_anew = [this, spec, setup](const Status& cleared) {
           auto kept = std::move(volumes_.at(spec.id)->device);

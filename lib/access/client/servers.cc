@@ -63,8 +63,7 @@ Servers::Link& Servers::link_to(const map::Service& server) {
   link.start_id = server.start_id;
   link.backoff = link.direct_pause = link.local_pause = {};
   link.direct_next = link.local_next = {INT64_MIN / 2};
-  if (link.connection || link.attempt)
-    lost(link, Error(Code::closed, "the server was started anew"));
+  if (link.connection || link.attempt) lost(link, Error(Code::closed, "the server was restarted"));
   link.redial.cancel();
   return link;
 }

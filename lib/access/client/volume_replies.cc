@@ -299,7 +299,7 @@ std::string VolumeImpl::state_text(const Piece& piece) {
                      : piece.state == PieceState::waiting ? "not sent, others are before it"
                      : piece.state == PieceState::held
                          ? "not sent, it touches a block of an open write"
-                     : piece.state == PieceState::roomless ? "waits for room"
+                     : piece.state == PieceState::roomless ? "waits for free space"
                                                            : "to be asked again";
   if (piece.attempts > 0)
     text += " after " + std::to_string(piece.attempts) + " tries (" + piece.refusal + ")";

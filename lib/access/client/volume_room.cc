@@ -24,7 +24,7 @@ void VolumeImpl::wait_for_room(Piece& piece, const std::string& why) {
     return finish(piece, Error(Code::no_space, why));
   }
   SP_PROBE(client_write_waits_for_room);
-  trace(piece, "has no room", why);
+  trace(piece, "has no free space", why);
   ++counters_.retries;
   ++piece.attempts;
   piece.refusal = why;
@@ -57,10 +57,10 @@ void VolumeImpl::say_room(const std::string& why) {
   if (!why.empty() && !room_said_ && now >= room_say_next_) {
     room_said_ = true;
     room_say_next_ = now + said_again_after;
-    host_.log.warning("writes wait for room", {{"volume", options_.volume}, {"why", why}});
+    host_.log.warning("writes wait for free space", {{"volume", options_.volume}, {"why", why}});
   } else if (room_said_ && counters_.without_room == 0) {
     room_said_ = false;
-    host_.log.info("writes wait for room no more", {{"volume", options_.volume}});
+    host_.log.info("writes no longer wait for free space", {{"volume", options_.volume}});
   }
 }
 

@@ -222,7 +222,7 @@ void Keeper::complain(std::string trouble) {
 std::string Keeper::trouble() const {
   std::string text = trouble_;
   if (const std::string error = steps_->health().error; text.empty() && !error.empty())
-    text = "its file system got an error: " + error + "; 'sp-share move' mounts it anew";
+    text = "its file system got an error: " + error + "; 'sp-share move' mounts it again";
   return text.empty() ? text : map::share_trouble_head(share_.name) + text;
 }
 

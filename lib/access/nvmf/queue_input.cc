@@ -182,7 +182,7 @@ void Queue::took_payload(Bytes digest) {
 void Queue::terminate(pdu::Fatal fatal, uint32_t field, Bytes head) {
   constexpr std::string_view texts[] = {"",
                                         "a field that is not valid",
-                                        "no turn, or no room in its queue",
+                                        "no turn, or its queue is full",
                                         "a wrong header digest",
                                         "data that was not asked for",
                                         "too much data",

@@ -156,7 +156,7 @@ void Server::complain(const io::Address& peer, std::string_view why) {
   }
   if (complaints_ == complaints_per_period_max) return;
   ++complaints_;
-  host.log.warning("an NVMe host is turned away", {{"from", peer.text()}, {"why", why}});
+  host.log.warning("an NVMe host is refused", {{"from", peer.text()}, {"why", why}});
 }
 
 }  // namespace sp::nvmf

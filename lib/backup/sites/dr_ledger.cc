@@ -129,7 +129,7 @@ Result<Ledger> ledger_of(const care::Tags& pairs, const std::string& plan) {
     return ledger;
   return Error(
       Code::invalid,
-      fmt::format("plan {0} has no term for its sites: 'sp-dr remove {0}' and set it anew", plan));
+      fmt::format("plan {0} has no term for its sites: 'sp-dr remove {0}' and set it again", plan));
 }
 
 std::pair<std::string, std::string> term_pair(const Ledger& ledger) {

@@ -146,14 +146,15 @@ Task<Status> Quota::count_bytes() {
 Status Quota::book(const std::string& template_name, uint64_t bytes) {
   if (site_.room_bytes != 0 && used_bytes_ + bytes > site_.room_bytes)
     return Error(Code::no_space,
-                 fmt::format("no room: site {} may take {} here: 'room' in its section", site_.name,
-                             format_size(site_.room_bytes)));
+                 fmt::format("no free space: site {} may take {} here: 'room' in its section",
+                             site_.name, format_size(site_.room_bytes)));
   uint64_t& free = free_bytes_[template_name];
   if (bytes > free)
-    return Error(Code::no_space,
-                 fmt::format("no room: the last tenth of template {} is not for other sites{}",
-                             template_name,
-                             home_.map().trash.empty() ? "" : ", and the trash uses space too"));
+    return Error(
+        Code::no_space,
+        fmt::format("no free space: the last tenth of template {} is not for other sites{}",
+                    template_name,
+                    home_.map().trash.empty() ? "" : ", and the trash uses space too"));
   if (!SP_PLANTED_BUG(sites_forgets_what_arrived)) used_bytes_ += bytes;
   free -= bytes;
   return {};

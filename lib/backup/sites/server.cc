@@ -81,19 +81,17 @@ Server::Reply Server::hello(Question& question) {
         Code::refused,
         fmt::format("this site speaks protocol {}: upgrade the older one", site_protocol));
   if (question.text("to") != home_.id())
-    co_return Error(
-        Code::refused,
-        fmt::format("the cluster that answers is {}, not {}: if it was made anew, change "
-                    "'id' in its section",
-                    home_.id(), care::in_quotes(question.text("to"))));
+    co_return Error(Code::refused, fmt::format("the cluster that answers is {}, not {}: if it was "
+                                               "created again, change 'id' in its section",
+                                               home_.id(), care::in_quotes(question.text("to"))));
   caller_avoids_damaged_ = question.json["avoidsDamaged"].boolean_or_false();
   if (!question.json["lanes"].boolean_or_false()) ticket_.clear();
   if (!ticket_.empty()) lanes_.number_input();
   SP_AWAIT(api::Site site, home_.read_site(site_.name));
   if (!site.has_id(question.text("from")))
     co_return Error(Code::refused,
-                    fmt::format("site {} is known there as cluster {}, not {}: if it was made "
-                                "anew, change 'id' in its section there",
+                    fmt::format("site {} is known there as cluster {}, not {}: if it was created "
+                                "again, change 'id' in its section there",
                                 site_.name, site.id, care::in_quotes(question.text("from"))));
   site_ = std::move(site);
   caller_id_ = question.text("from");

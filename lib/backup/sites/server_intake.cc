@@ -154,7 +154,7 @@ Status Server::check_point(const std::vector<Naming>& all) {
             static_cast<size_t>(std::ranges::count(point.snapshots, is_new, &care::Row::serial));
   if (fitting == all.size()) return {};
   if (SP_PLANTED_BUG(sites_names_part_of_point)) return {};
-  return Error(Code::refused, "these snapshots do not make one point whole");
+  return Error(Code::refused, "these snapshots are not one complete point");
 }
 
 Server::Reply Server::name(Question& question) {
@@ -165,7 +165,7 @@ Server::Reply Server::name(Question& question) {
   for (const api::Value& identity : identities) {
     auto landed = whole_.extract(identity.text_or_empty());
     if (landed.empty())
-      co_return Error(Code::refused, fmt::format("{} has not arrived whole in this session",
+      co_return Error(Code::refused, fmt::format("{} has not arrived completely in this session",
                                                  care::in_quotes(identity.text_or_empty())));
     const replicate::Head& head = landed.mapped().head;
     if (caller_avoids_damaged_ && is_damaged_base(head.base))

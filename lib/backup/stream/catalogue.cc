@@ -130,8 +130,8 @@ Result<Landing> land(const Head& head, const std::string& name, const api::Value
                     landing_name(name)));
   if (token->snapshot != head.snapshot || token->base != head.base)
     return refuse(
-        fmt::format("'{0}' was begun with another stream, of snapshot {1}: go on with "
-                    "that one, or begin anew after 'sp-volume delete {2} {2} --now'",
+        fmt::format("'{0}' was begun with another stream, of snapshot {1}: go on with that one, or "
+                    "start again after 'sp-volume delete {2} {2} --now'",
                     name, token->snapshot, landing_name(name)));
   SP_CHECK(check_nothing_lost(name, volume));
   if (token->offset > 0 &&

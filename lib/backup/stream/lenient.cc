@@ -89,7 +89,7 @@ DamageMap Lenient::damage() const {
   uint64_t at = 0;
   for (const auto& [offset, end] : lost_) {
     map.add(DamageMap::Kind::there, offset - at);
-    map.add(DamageMap::Kind::lost, end - offset, "no copy has it whole");
+    map.add(DamageMap::Kind::lost, end - offset, "no copy has it intact");
     at = end;
   }
   map.add(DamageMap::Kind::there, device_.size_bytes() - std::min(at, device_.size_bytes()));

@@ -42,7 +42,7 @@ Task<Result<View>> look(api::AsyncClient& client, io::Clock& clock,
     auto stored = care::parse_config(text, "config");
     if (!stored.ok())
       co_return std::move(stored).error().with(
-          "mend the stored policies by 'sp-vcctl config edit'");
+          "correct the stored policies with 'sp-vcctl config edit'");
     config = std::move(stored).value();
   }
   view.configured = config.has_value();

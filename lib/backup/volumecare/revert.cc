@@ -258,7 +258,7 @@ Status check_whole(const Chosen& chosen) {
   if (chosen.point->whole()) return {};
   return Error(
       Code::refused,
-      fmt::format("point {} has {} of its {} snapshots: choose a whole one, or see sp-snap(8)",
+      fmt::format("point {} has {} of its {} snapshots: choose a complete one, or see sp-snap(8)",
                   care::time_text(chosen.point->time_s), chosen.point->snapshots.size(),
                   chosen.point->of));
 }

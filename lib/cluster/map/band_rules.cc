@@ -113,7 +113,7 @@ std::string why_not_whole(const Map& map, const Band& band) {
     const DiskId disk = band.columns[position], wanted = band.wanted[position];
     if (wanted == 0) return "a column has no disk to be on";
     if (disk != wanted) return "a column is being filled on disk " + std::to_string(wanted);
-    if (!map.disk_serves(disk)) return "disk " + std::to_string(disk) + " is away";
+    if (!map.disk_serves(disk)) return "disk " + std::to_string(disk) + " is offline";
   }
   return is_crowded(map, band.columns) ? "two columns are in one fault set" : "";
 }

@@ -29,7 +29,7 @@ std::string_view news_of(const Map& map, const Seen& then) {
   if (SP_PLANTED_BUG(map_ignores_premise)) return {};
   const Seen now = seen_of(map, then.volume);
   if (now == then) return {};
-  if (now.deleted_ms != then.deleted_ms) return then.deleted_ms ? "was had back" : "was deleted";
+  if (now.deleted_ms != then.deleted_ms) return then.deleted_ms ? "was restored" : "was deleted";
   if (now.snapshot != then.snapshot) return now.snapshot ? "became a snapshot" : "became a volume";
   if (now.delete_at_s != then.delete_at_s) return "got another date";
   return now.labels != then.labels ? "got another name or other tags" : "got other users";

@@ -77,7 +77,7 @@ void Detour::take(const Message& message) {
   if (message.type == MessageType::detour_bytes) {
     arrived_bytes_ += message.data.size();
     if (!message.data || arrived_bytes_ > limits::detour_window_bytes)
-      return end(Error(Code::invalid, "more came than the detour has room for"));
+      return end(Error(Code::invalid, "more came than the detour can hold"));
     arrived_.push_back(message.data);
     return deliver();
   }

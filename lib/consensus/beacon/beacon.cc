@@ -37,8 +37,7 @@ Status check_sizes(const Options& options) {
                                     std::to_string(options.log_frames_bytes));
   if (!pages(options.snapshot_bytes))
     return Error(Code::invalid,
-                 "snapshots of the state need room in pages of 4096 bytes, and are "
-                 "given " +
+                 "snapshots of the state need space in pages of 4096 bytes, and are given " +
                      std::to_string(options.snapshot_bytes));
   if (options.log_entries_kept == 0)
     return Error(Code::invalid, "the agreement log has to keep at least one applied entry");

@@ -245,7 +245,7 @@ void Consensus::tick() {
   const bool stalled =
       !writing_.empty() && host_.clock.now() - writing_.front().second > disk_stalled_after;
   if (stalled && raft_->role() == raft::Role::leader && !moving_away_) {
-    host_.log.warning("the disk of the agreement log stands still: handing leadership over");
+    host_.log.warning("the disk of the agreement log hangs: handing leadership over");
     SP_PROBE(consensus_stalled_leader_moves_away);
     moving_away_ = true;
     submit(raft::Transfer{});
@@ -299,7 +299,8 @@ void Consensus::compacted(Status status, raft::Index through) {
     return fail(std::move(status).error().with("writing a snapshot of the state"));
   compact_next_ = host_.clock.now() + compact_again_after;
   host_.log.warning(
-      "no room for a snapshot of the state: when the agreement log is full, too, this beacon stops",
+      "no free space for a snapshot of the state: when the agreement log is full, too, this beacon "
+      "stops",
       {{"path", options_.snapshot_path},
        {"bytes", state_bytes_},
        {"log_bytes_left", log_->frames_total_bytes() - log_->frames_used_bytes()},

@@ -162,15 +162,13 @@ Leader::Verdict Leader::admit(Held& held) {
   }
   // Here, not where it is applied: nodes of other versions have to come to the same state.
   if (!fits_into_buckets(held.command)) {
-    refuse(
-        held.from, held.forward, Code::no_space,
-        "the key-value store has no room for more; delete values or buckets that are not needed");
+    refuse(held.from, held.forward, Code::no_space,
+           "the key-value store is full; delete values or buckets that are not needed");
     return Verdict::refused;
   }
   if (adds_to_state(held.command) && !consensus_.has_room(held.forward.command.size())) {
     refuse(held.from, held.forward, Code::no_space,
-           "the agreed state has no room for more; delete tags, snapshots or volumes that are not "
-           "needed");
+           "the agreed state is full; delete tags, snapshots or volumes that are not needed");
     return Verdict::refused;
   }
   if (must_wait(held)) return Verdict::wait;

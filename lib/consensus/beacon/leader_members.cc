@@ -192,7 +192,7 @@ bool Leader::hand_over() {
 
 void Leader::stranger(const raft::Member& member) {
   // keep_members sees the same when the node has greeted; here it only becomes visible.
-  host_.log.warning("a member answers with another log: it is removed and added anew",
+  host_.log.warning("a member answers with another log: it is removed and added again",
                     {{"node", member.node}});
 }
 

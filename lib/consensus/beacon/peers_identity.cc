@@ -89,7 +89,7 @@ void Peers::refuse(LinkId id, Unproved& other, Peer& peer) {
       "node " + std::to_string(other.node) + " answers at " + home + " and at " + there +
       ": the second one is not listened to. Was its host copied from " +
       "the first one? Then stop its services, and give it a number of its own " +
-      "in sp.toml, no files of the first one's beacon, and disks made anew (sp-disk-init)";
+      "in sp.toml, no files of the first one's beacon, and disks formatted again (sp-disk-init)";
   if (peer.refused != other.start_id) {
     SP_PROBE(beacon_refuses_second_process_of_node);
     host_.log.error(text, {});

@@ -116,9 +116,9 @@ struct RaftLog::Opening {
     constexpr uint64_t bytes = raft_frames_page * raft_page_bytes;
     if (disk->size_bytes() < bytes) {
       return disk->flush([this](Status) {
-        fail(Error(
-            Code::damaged,
-            "the file is too small to be one; make a new log and add this node to the group anew"));
+        fail(Error(Code::damaged,
+                   "the file is too small to be one; make a new log and add this node to the group "
+                   "again"));
       });
     }
     pages = Buffer::zeroed(bytes);
@@ -138,7 +138,7 @@ struct RaftLog::Opening {
     if (!found)
       return fail(Error(Code::damaged,
                         "neither copy of its identity can be read; make a new log and add this "
-                        "node to the group anew"));
+                        "node to the group again"));
     identity = *found;
     if (cluster != 0 && identity.cluster != cluster)
       return fail(Error(Code::refused, fmt::format("it belongs to cluster {:016x}, not to {:016x}",
@@ -147,7 +147,7 @@ struct RaftLog::Opening {
       return fail(Error(
           Code::damaged,
           fmt::format(
-              "the file has {} bytes of {}; make a new log and add this node to the group anew",
+              "the file has {} bytes of {}; make a new log and add this node to the group again",
               disk->size_bytes(), identity.disk_bytes())));
     bool any = false;
     for (uint64_t i = 0; i < raft_header_count; ++i) {
@@ -159,7 +159,7 @@ struct RaftLog::Opening {
     if (!any)
       return fail(
           Error(Code::damaged,
-                "no header can be read; make a new log and add this node to the group anew"));
+                "no header can be read; make a new log and add this node to the group again"));
     vote = header.vote;
     uint64_t newest = 0;
     for (uint32_t i = 0; i < 2; ++i) {

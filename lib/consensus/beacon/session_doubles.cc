@@ -86,14 +86,12 @@ void Sessions::refuse_double(LinkId id, Session& session, LinkId first) {
   SP_PROBE(session_of_double_refused);
   session.held->refused = true;
   const std::string who = wire::service_text(session.identity.service);
-  refuse(
-      id, session,
-      who + " runs at " + links_.peer(first).text() +
-          " already, and this process is another one, at " + links_.peer(id).text() +
-          ": it gets no volumes while the first one answers. Was this host copied from that one? "
-          "Then give it a node number of its own in sp.toml, and make its disks anew "
-          "(sp-disk-init); "
-          "else stop one of the two");
+  refuse(id, session,
+         who + " runs at " + links_.peer(first).text() +
+             " already, and this process is another one, at " + links_.peer(id).text() +
+             ": it gets no volumes while the first one answers. Was this host copied from that "
+             "one? Then give it a node number of its own in sp.toml, and format its disks again "
+             "(sp-disk-init); else stop one of the two");
   for (const Message& message : std::exchange(session.held->commands, {}))
     hold_command(id, session, message);
 }

@@ -209,7 +209,7 @@ Result<Beginning> beginning_of(const RaftLog::Opened& log,
   return Error(Code::damaged,
                "the state cannot be made again: the agreement log begins behind entry " +
                    std::to_string(base) + " and ends at " + std::to_string(last) +
-                   ", and no snapshot of the state lies there. If other voters are well, move " +
+                   ", and no snapshot of the state lies there. If other voters are healthy, move " +
                    log_path + " away: this node then comes back as a new member");
 }
 

@@ -155,7 +155,7 @@ Status apply_one(Draft& draft, const RestoreVolume& command) {
   if (found == nullptr)
     return Error(Code::not_found,
                  id_text(draft, command.volume) +
-                     " is not among the deleted volumes and snapshots that can be had back");
+                     " is not among the deleted volumes and snapshots that can be restored");
   const std::string name = command.name.empty() ? found->name : command.name;
   if (!name.empty()) {
     const bool snapshot = is_snapshot(draft.map(), command.volume);

@@ -167,7 +167,7 @@ Reply disk_forget(Context& context, DiskForget request, Fields& faults) {
   SP_CO_TRY(const DiskId id, disk_named(context.map(), request.disk));
   SP_CO_CHECK(faults.finish());
   SpaceCheck check{.force = request.force};
-  check.refusal = fmt::format("the copies of disk {} cannot be made anew on the others", id);
+  check.refusal = fmt::format("the copies of disk {} cannot be rebuilt on the others", id);
   check.judge = [id](Forecast& forecast, const map::Map& map) {
     const auto forget = [id](map::Map& then) {
       for (auto& [name, group] : then.placement_groups) group.disks.erase(id);

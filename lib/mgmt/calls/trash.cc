@@ -79,8 +79,8 @@ Result<const map::Trashed*> find_deleted(const Context& context, std::string_vie
                  fmt::format("{} that were deleted had the name '{}': name one by its id, {}",
                              count, name.substr(0, 200), ids));
   return Error(Code::not_found,
-               fmt::format("no deleted {} '{}' can be had back: it was deleted for good, its time "
-                           "is over, or its room was needed{}",
+               fmt::format("no deleted {} '{}' can be restored: it was deleted permanently, its "
+                           "time is over, or its space was needed{}",
                            what, name.substr(0, 200),
                            map::directory_members(map).empty()
                                ? ""
@@ -246,7 +246,7 @@ map::Command deletion_of(Context& context, VolumeId id, bool at_once) {
 }
 
 void log_deletion(Context& context, const std::string& name, bool kept) {
-  log_trash_event(context, kept ? "deleted, and can be had back" : "deleted for good", name);
+  log_trash_event(context, kept ? "deleted, and can be restored" : "deleted permanently", name);
 }
 
 CallRows trash_calls() {

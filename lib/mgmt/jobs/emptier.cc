@@ -45,7 +45,7 @@ bool purge_trashed(Job& job, VolumeId volume, const char* why) {
     return false;
   const std::string& name = map.trash.at(volume).name;
   job.core().host.log.info(
-      "what was deleted goes for good",
+      "an entry of the trash is deleted permanently",
       {{"name", name.empty() ? "~" + global_id(map, volume) : name}, {"why", why}});
   return true;
 }
@@ -103,7 +103,7 @@ void make_room(Job& job, Shortages excess, const Usage* usage) {
     }
     if (!helps) continue;
     if (--left == 0 && usage != nullptr) state.round_max = std::min(state.round_max * 2, going_max);
-    if (purge_trashed(job, id, "its room is needed"))
+    if (purge_trashed(job, id, "its space is needed"))
       state.unrecorded[id] = early_deletion_of(map, id, job.core().time_ms());
   }
 }

@@ -13,7 +13,7 @@ namespace {
 // Only the copying is lost. The new move waits, without a block, until all of it fits.
 Task<> restart_move(Core& core, map::MoveVolume again) {
   Log& log = core.host.log;
-  log.warning("a move gives back its room: the disks are nearly full", {{"volume", again.volume}});
+  log.warning("a move frees its space: the disks are nearly full", {{"volume", again.volume}});
   SP_AWAIT_VALUE(const auto cancelled, core.propose(map::CancelMove{again.volume}));
   if (!cancelled.ok()) co_return;  // the next check of the space tries again
   SP_AWAIT_VALUE(const auto begun, core.propose(again));

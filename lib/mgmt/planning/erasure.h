@@ -18,7 +18,7 @@ namespace sp::mgmt {
 
 // Why coded data cannot go back to copies.
 constexpr const char* lost_blocks_in_the_way =
-    "coded blocks are lost: write them anew, or delete their volumes and snapshots for good";
+    "coded blocks are lost: write them again, or delete their volumes and snapshots permanently";
 
 // Of one group. Bytes of one copy, as in wire::CodedNews.
 struct CodedFigures {

@@ -463,7 +463,7 @@ Result<uint64_t> Forecast::allowance(const map::Move& move) {
   const bool is_in_the_way =
       room == 0 && usage_ != nullptr && amount_at(usage_->held, map::layer_of(map_, move.copy)) > 0;
   return Error(is_in_the_way ? Code::no_space : Code::refused,
-               "room for the rest: " + fits.error().message());
+               "free space for the rest: " + fits.error().message());
 }
 
 Forecast::ByDisk Forecast::beside_copies() const {

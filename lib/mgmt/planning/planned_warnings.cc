@@ -141,14 +141,14 @@ void planned_warnings(const map::Map& map, const std::vector<member::ServiceRepo
     };
     if (left.empty() && !map.disk_serves(id) && std::ranges::any_of(map.sets, is_rebuilt))
       findings
-          .note(FindingCode::disk_drained, fmt::format("{} is away, and copies are still being "
+          .note(FindingCode::disk_drained, fmt::format("{} is offline, and copies are still being "
                                                        "rebuilt; after that: sp-disk forget {} {}",
                                                        who, id, id))
           .of_disk(id);
     else if (left.empty() && !map.disk_serves(id))
       findings
           .note(FindingCode::disk_drained,
-                fmt::format("{} was drained and is away: sp-disk forget {} {}", who, id, id))
+                fmt::format("{} was drained and is offline: sp-disk forget {} {}", who, id, id))
           .of_disk(id);
     else if (left.empty())
       findings

@@ -29,9 +29,9 @@ std::string text_of(const map::Map& map, const map::StopCheck::Hanging& hanging)
   if (!volumes.empty()) text += fmt::format(" ({})", some_of(volumes));
   text += fmt::format(" would have fewer than {} complete copies", hanging.needed);
   if (!hanging.away.empty())
-    text +=
-        fmt::format(", as disk{} {} {} away or not complete", hanging.away.size() == 1 ? "" : "s",
-                    listed(hanging.away), hanging.away.size() == 1 ? "is" : "are");
+    text += fmt::format(", as disk{} {} {} offline or not complete",
+                        hanging.away.size() == 1 ? "" : "s", listed(hanging.away),
+                        hanging.away.size() == 1 ? "is" : "are");
   if (hanging.always)
     return text + fmt::format(
                       ": they keep {}, so any node that stops makes writes wait until it is back; "
@@ -48,7 +48,7 @@ std::string text_of(const map::StopCheck::HangingBands& hanging) {
                                  hanging.bands.size(), hanging.template_name, hanging.needed,
                                  hanging.data + map::parity_columns);
   if (!hanging.away.empty())
-    return text + fmt::format(", as disk{} {} {} away; bring those back first",
+    return text + fmt::format(", as disk{} {} {} offline; bring those back first",
                               hanging.away.size() == 1 ? "" : "s", listed(hanging.away),
                               hanging.away.size() == 1 ? "is" : "are");
   if (hanging.filling > 0)
@@ -98,9 +98,10 @@ StopTexts stop_texts(const map::Map& map, const map::Node& node, const map::Stop
     texts.reasons.push_back(std::move(text));
   }
   if (!texts.reasons.empty() && !check.in_maintenance.empty())
-    texts.notes.push_back(fmt::format(
-        "node {} is in maintenance, and counted as away; sp-node maintenance NODE --end ends that",
-        listed(check.in_maintenance)));
+    texts.notes.push_back(
+        fmt::format("node {} is in maintenance, and counted as offline; sp-node maintenance NODE "
+                    "--end ends that",
+                    listed(check.in_maintenance)));
   for (const auto& [id, row] : map.disk_encryption) {
     if (row.problem.starts_with(map::locking_disk_prefix) && map.disk_serves(id) &&
         map.disks.at(id).server.node == node.id)

@@ -31,7 +31,7 @@ std::string TrashWatch::gone(const map::Map& map) const {
   for (const auto& [id, name] : before_)
     if (!map.volumes.contains(id)) names.push_back(name.empty() ? "~" + global_id(map, id) : name);
   if (names.empty()) return "";
-  return fmt::format("gone from the trash for good: {}", some_of(names));
+  return fmt::format("deleted permanently from the trash: {}", some_of(names));
 }
 
 }  // namespace sp::mgmt

@@ -34,7 +34,7 @@ Task<Result<bool>> judge_space(Context& context, SpaceCheck check, const Usage* 
   }
   if (empties_trash)
     context.note(
-        fmt::format("a disk will be {} % full; from {} % on, the trash is emptied to make room",
+        fmt::format("a disk will be {} % full; from {} % on, the trash is emptied to free space",
                     forecast.highest_percent(), limits::fill_percent_warning));
   co_return true;
 }
@@ -54,7 +54,8 @@ Task<Status> check_space(Context& context, SpaceCheck check) {
   }
   SP_AWAIT_VALUE(const Usage usage, context.count_usage());
   if (check.needs_all && !usage.missing.empty())
-    co_return Error(Code::transient, "it is not known whether there is room: " + usage.missing);
+    co_return Error(Code::transient,
+                    "it is not known whether there is free space: " + usage.missing);
   SP_AWAIT_CHECK(judge_space(context, check, &usage));
   co_return {};
 }
@@ -66,12 +67,12 @@ SpaceCheck check_of_move(VolumeId volume, VolumeId parent, const std::string& te
     if (row == map.templates.end()) return {};
     return forecast.check_move(volume, parent, row->second.group);
   };
-  return {
-      .refusal = fmt::format("template '{}' has no room for a copy of the volume", template_name),
-      .judge = judge,
-      .force = force,
-      .sizes_may_do = true,
-      .spares_drivers = true};
+  return {.refusal = fmt::format("template '{}' has no free space for a copy of the volume",
+                                 template_name),
+          .judge = judge,
+          .force = force,
+          .sizes_may_do = true,
+          .spares_drivers = true};
 }
 
 }  // namespace sp::mgmt

@@ -103,7 +103,7 @@ class BandFindings {
   std::string causes(const BandTrouble& trouble) const {
     std::string text;
     if (!trouble.away.empty())
-      text += fmt::format("; {} {} away", numbered("disk", trouble.away),
+      text += fmt::format("; {} {} offline", numbered("disk", trouble.away),
                           trouble.away.size() == 1 ? "is" : "are");
     if (trouble.homeless > 0) text += "; no disk is there to take a column: add one";
     if (trouble.filling.empty()) return text;

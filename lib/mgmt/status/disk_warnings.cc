@@ -39,10 +39,10 @@ void look_at_disk(const map::Disk& disk, const wire::DiskNews& news, int64_t now
         .of_disk(disk.id);
   if (news.blocks_repaired >= repairs_worth_saying)
     findings
-        .warn(FindingCode::disk_errors,
-              fmt::format("{}: {} blocks were damaged, and are mended: replace it before it "
-                          "fails",
-                          who, news.blocks_repaired))
+        .warn(
+            FindingCode::disk_errors,
+            fmt::format("{}: {} blocks were damaged, and are repaired: replace it before it fails",
+                        who, news.blocks_repaired))
         .of_disk(disk.id);
   if (!news.journal.problem.empty())
     findings
@@ -99,7 +99,7 @@ void find_lost(const map::Map& map, const std::vector<member::ServiceReport>& re
   for (const auto& [layer, offset, length] : ranges) {
     if (shown++ == ranges_shown_max) break;
     findings.critical(FindingCode::data_lost,
-                      fmt::format("{}, {} at {}: no copy has it whole", who_has(map, layer),
+                      fmt::format("{}, {} at {}: no copy has it intact", who_has(map, layer),
                                   format_size(length), offset));
   }
   if (ranges.size() > ranges_shown_max)

@@ -115,7 +115,7 @@ void add_crowded_sets(const map::Map& map, Findings& findings) {
         fmt::format(text, moving, "one failure may stop them until the copies have moved"));
   if (staying > 0)
     findings.warn(FindingCode::copies_crowded,
-                  fmt::format(text, staying, "'sp-node raise-level' has them placed anew"));
+                  fmt::format(text, staying, "'sp-node raise-level' places them again"));
 }
 
 // Writes with one copy are as safe as its disk. Of two copies that is a choice, as else every stop

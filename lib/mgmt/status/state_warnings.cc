@@ -72,8 +72,8 @@ void add_missing_copies(const map::Map& map, const std::vector<member::ServiceRe
     }
   }
   for (const auto& [disks, what] : {std::pair(&without,
-                                              "no copy of the agreed state as it is now: "
-                                              "the state may have outgrown the room for it"),
+                                              "no copy of the agreed state as it is now: the state "
+                                              "may have outgrown the space for it"),
                                     std::pair(&old, "only an old copy of the agreed state")})
     if (!disks->empty())
       findings

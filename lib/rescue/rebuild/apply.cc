@@ -18,9 +18,10 @@ const Source* source_at(const Evidence& evidence, const std::string& path) {
 }
 
 Error changed(const std::string& path) {
-  return {Code::refused, path +
-                             " has changed since the plan was made: make the plan anew, with all "
-                             "services stopped"};
+  return {
+      Code::refused,
+      path +
+          " has changed since the plan was made: make the plan again, with all services stopped"};
 }
 
 struct Applying : std::enable_shared_from_this<Applying> {
@@ -85,11 +86,10 @@ Status check_own_log(const StateFile& plan, const Seen& seen) {
                                     std::to_string(now.mark.incarnation) +
                                     " already: the plan was applied, or is an old one. To rebuild "
                                     "once more, make a plan with this log among --from");
-  return Error(Code::refused,
-               seen.path +
-                   " has a state that the plan was made without: make it anew, with "
-                   "that one among --from. If it came from a backup, or from --bootstrap "
-                   "by mistake, move it away instead, on every node");
+  return Error(Code::refused, seen.path +
+                                  " has a state that the plan was made without: make it again, "
+                                  "with that one among --from. If it came from a backup, or from "
+                                  "--bootstrap by mistake, move it away instead, on every node");
 }
 
 }  // namespace

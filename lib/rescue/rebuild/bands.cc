@@ -50,7 +50,7 @@ class GroupColumns {
       if (id.group == group_.id) SP_CHECK(follow(band));
     if (!moved_.empty()) remark("columns have moved since the state: " + listed(moved_));
     if (!gone_.empty())
-      remark("columns are on none of these disks, and are made anew: " + listed(gone_));
+      remark("columns are on none of these disks, and are rebuilt: " + listed(gone_));
     if (!lost_.empty())
       remark("more than two columns are on no disk, so coded data may be lost: " + listed(lost_));
     return {};

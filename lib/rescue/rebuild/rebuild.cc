@@ -358,11 +358,11 @@ class Work {
     for (const DiskId disk : late_) names.push_back(std::to_string(disk));
     if (names.empty()) return;
     remark("taken in",
-           fmt::format("disk {}, which an earlier rebuild left out. Of {} disk sets they have the "
-                       "newest copy, and the others are filled anew. {} disk sets were written "
-                       "without them: there they are filled anew, and writes that only they have "
-                       "are lost",
-                       listed(names), sets_won_, sets_refilled_));
+           fmt::format(
+               "disk {}, which an earlier rebuild left out. Of {} disk sets they have the newest "
+               "copy, and the others are filled again. {} disk sets were written without them: "
+               "there they are filled again, and writes that only they have are lost",
+               listed(names), sets_won_, sets_refilled_));
   }
 
   Status wake(map::DiskSet& row, const std::vector<DiskId>& complete, const Copies& copies) const {

@@ -69,7 +69,7 @@ class CopyReading : public std::enable_shared_from_this<CopyReading> {
   void choose() {
     if (!heads_[0] && !heads_[1])
       return done_.call_once(
-          Error(Code::not_found, room_ == 0 ? "the disk has no room for a copy of the agreed state"
+          Error(Code::not_found, room_ == 0 ? "the disk has no space for a copy of the agreed state"
                                             : "the disk has no copy of the agreed state"));
     home_ = !heads_[0] || (heads_[1] && heads_[1]->sequence > heads_[0]->sequence) ? 1 : 0;
     part_ = *std::exchange(heads_[home_], std::nullopt);

@@ -194,7 +194,7 @@ void StateWriter::write_spare_page(io::DiskDone done) {
 
 Error state_does_not_fit(uint64_t bytes, uint64_t room) {
   return {Code::no_space, "the agreed state has " + format_size(bytes) +
-                              ", and the disk has room for " + format_size(room)};
+                              ", and the disk has space for " + format_size(room)};
 }
 
 void write_state_copy(io::Disk& disk, const Superblock& superblock,

@@ -312,8 +312,9 @@ void ColumnReader::Read::advance() {
     away |= got == Got::away;
   }
   if (away)
-    return end(Error(Code::transient, "too many disks of band " +
-                                          std::to_string(wish_.column.band.index) + " are away"));
+    return end(Error(
+        Code::transient,
+        "too many disks of band " + std::to_string(wish_.column.band.index) + " are offline"));
   if (settled_.count() < wish_.blocks.size()) {
     for (uint32_t at = 0; at < sources_.size(); ++at) {
       Source& source = sources_[at];

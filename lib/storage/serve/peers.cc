@@ -52,7 +52,7 @@ void Peers::set_address(ServiceId service, const std::string& address, uint64_t 
   p.start_id = start_id;
   p.backoff = {};
   if (p.link != 0 || p.attempt)
-    lost(p, Error(Code::closed, "the service has been started anew"));
+    lost(p, Error(Code::closed, "the service has been restarted"));
   else if (p.redial.armed())
     approach(p);
 }

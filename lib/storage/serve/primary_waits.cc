@@ -85,7 +85,7 @@ std::string Primary::overdue() const {
            std::to_string(request.read.object.volume) + " has to wait";
   }
   if (is_unconfirmed(request.write)) return "all servers, to learn of a new writer of the volume";
-  return "room: the free space of a copy is not known, or " + std::to_string(undecided_.size()) +
+  return "space: the free space of a copy is not known, or " + std::to_string(undecided_.size()) +
          " writes are undecided";
 }
 

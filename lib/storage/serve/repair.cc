@@ -303,7 +303,7 @@ struct CarefulRead : std::enable_shared_from_this<CarefulRead> {
                              : " is damaged on every copy that can be reached: ") +
         text;
     if (unasked) {
-      context.host.log.warning("block is damaged, and copies that may have it are away",
+      context.host.log.warning("block is damaged, and copies that may have it are offline",
                                {{"disk", disk.id}, {"what", what}});
     } else {
       ++context.counters.blocks_lost;

@@ -50,7 +50,7 @@ std::optional<wire::Stranger> judge(const map::Map& map, const DiskIdentity& dis
     SP_PROBE(serve_refuses_unknown_disk);
     return stranger(wire::StrangerKind::unknown, disk,
                     "it holds data, and this cluster does not know it: take it out, or, if nothing "
-                    "of it is needed, make it anew: " +
+                    "of it is needed, format it again: " +
                         renewal(disk, id));
   }
   if (map::kinship(map, disk.mark) == map::Kinship::past) return judge_splits(map, disk);
@@ -68,12 +68,11 @@ std::optional<wire::Stranger> judge(const map::Map& map, const DiskIdentity& dis
                                 disk.mark.index, map.index));
   }
   SP_PROBE(serve_refuses_disk_of_other_life);
-  return stranger(
-      wire::StrangerKind::other_life, disk,
-      "it is of an earlier life of this cluster, which was made anew since. If that was "
-      "a mistake, sp-state rebuild brings the earlier one back. What it "
-      "holds can be read by sp-disk-read; to use it here make it anew: " +
-          renewal(disk, id));
+  return stranger(wire::StrangerKind::other_life, disk,
+                  "it belongs to an earlier cluster with this id, and was not used in this one. "
+                  "If that was a mistake, sp-state rebuild brings the earlier one back. What it "
+                  "holds can be read by sp-disk-read; to use it here, format it again: " +
+                      renewal(disk, id));
 }
 
 std::optional<wire::Stranger> find_double(const map::Map& map, ServiceId self,
@@ -93,13 +92,13 @@ std::optional<wire::Stranger> find_double(const map::Map& map, ServiceId self,
       wire::StrangerKind::twice, disk,
       "disk " + id + " is " + where + (known.up ? "" : ", which is down") +
           ", and this is another one: give it a number of its own: " + renewal(disk, "NUMBER") +
-          ", or, if that one is gone for good, first " + "'sp-disk forget " + id + "'");
+          ", or, if that one is gone permanently, first " + "'sp-disk forget " + id + "'");
 }
 
 wire::Stranger of_other_cluster(const DiskIdentity& disk, ClusterId cluster) {
   return stranger(wire::StrangerKind::other_cluster, disk,
                   fmt::format("it belongs to another cluster, {:016x}: take it out, or, if nothing "
-                              "of it is needed, make it anew: {}",
+                              "of it is needed, format it again: {}",
                               cluster, renewal(disk, std::to_string(disk.id))));
 }
 

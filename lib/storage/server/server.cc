@@ -139,7 +139,7 @@ void ServerImpl::bound_discards(LocalDisk& disk) {
   most->forget_discards([this, id = disk.id, set = most->set()] {
     SP_PROBE(serve_discards_forgotten);
     host_.log.warning(
-        "discards fill the log and are forgotten: a copy that is away will be compared in full",
+        "discards fill the log and are forgotten: a copy that is offline will be compared in full",
         {{"disk", id}, {"set", set.index}, {"group", set.group}});
     const auto primary = primaries_.find(set);
     if (primary != primaries_.end() && primary->second->disk() == id)
@@ -194,7 +194,7 @@ void ServerImpl::report_lost(const LocalDisk& disk, member::Report& report) cons
     std::string text = "a write to " + found.second;
     if (found.first > named_max)
       text += " and " + std::to_string(found.first - named_max) + " more blocks";
-    report.sets.push_back({set, 0, text + ": no copy that could be asked has it whole"});
+    report.sets.push_back({set, 0, text + ": no copy that could be asked has it intact"});
   }
 }
 

@@ -90,7 +90,7 @@ class Checker : public std::enable_shared_from_this<Checker> {
     report_.stats = store_->stats();
     if (const uint64_t lsn = store_->log_position().void_lsn; lsn != 0)
       report_.add(Severity::note, "log page " + std::to_string(lsn),
-                  "the last round is not whole and does not count: a crash tore it",
+                  "the last round is incomplete and does not count: a crash tore it",
                   "nothing after a crash or loss of power; if there was none, the device has lost "
                   "an acknowledged write: the other copies find that out when its server starts");
     for (uint32_t page = 0; page < state.table().table_page_count(); page++)
@@ -118,7 +118,7 @@ class Checker : public std::enable_shared_from_this<Checker> {
                                     ", device offset " + std::to_string(offset);
           if (!status.ok())
             self->report_.add(Severity::warning, place, status.error().message(),
-                              "the newer home is whole; replace the disk soon");
+                              "the newer home is intact; replace the disk soon");
           else if (!home.ok())
             self->report_.add(Severity::note, place,
                               home.error().message() + ": torn by a crash, or damaged",
@@ -234,10 +234,9 @@ class Checker : public std::enable_shared_from_this<Checker> {
                 !status.ok()   ? status.error().message()
                 : owner.lost() ? "no copy had its content when this one was made"
                                : "the content does not match its checksum",
-                owner.lost()
-                    ? "write the block anew, or bring back a disk that may still hold it"
-                    : "the cluster repairs it when this copy is read, as the first one of each set "
-                      "is; to have all repaired, make the disk anew");
+                owner.lost() ? "write the block again, or bring back a disk that may still hold it"
+                             : "the cluster repairs it when this copy is read, as the first one of "
+                               "each set is; to have all repaired, format the disk again");
     if (finding < report_.findings.size()) report_.findings[finding].object = owner.object_id();
   }
 

@@ -249,7 +249,7 @@ StoreImpl::Taken StoreImpl::take_prepare(Operation& operation, uint32_t pages_li
     set->refused.erase(set->refused.begin(), set->refused.upper_bound(set->decided));
   if (set != nullptr && !set->refused.empty() && record.version > *set->refused.begin() &&
       !SP_PLANTED_BUG(store_passes_refused_record)) {
-    operation.outcome = Error(Code::no_space, "there was no room for an earlier write");
+    operation.outcome = Error(Code::no_space, "there was no free space for an earlier write");
     return Taken::yes;
   }
   const bool is_order = !operation.early.is_zero();

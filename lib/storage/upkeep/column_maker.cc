@@ -90,7 +90,7 @@ class ColumnMaker : public std::enable_shared_from_this<ColumnMaker> {
                                                     const Buffer&) {
           if (!reply.ok() || reply->status == wire::ColumnStatus::away ||
               reply->crcs.size() != reply->good.count())
-            return self->end(Outcome::later, "disk " + std::to_string(old) + " is away");
+            return self->end(Outcome::later, "disk " + std::to_string(old) + " is offline");
           self->belongs_ = reply->good;
           self->crcs_ = reply->crcs;
           if (const auto seat = self->seat()) self->begin_rows(*seat);

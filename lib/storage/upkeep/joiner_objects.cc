@@ -348,7 +348,7 @@ void Joiner::send_chunk_as(std::shared_ptr<Chunk> chunk, const store::ObjectStat
   for (const store::BlockState& block : chunk->lost) {
     if (!is_current(block)) continue;
     primary_.context().host.log.warning(
-        "block is sent without content: no copy that could be asked has it whole",
+        "block is sent without content: no copy that could be asked has it intact",
         {{"disk", disk_}, {"block", block_text(request.object, block.block)}});
     request.carried.push_back(static_cast<uint16_t>(block.block | wire::carried_lost));
   }

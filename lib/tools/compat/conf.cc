@@ -111,7 +111,7 @@ Result<std::string> conf_of(const cli::Config& config, const std::string& token,
                                             config.token_file));
   const bool floats = !config.floating_address.empty();
   std::string text = fmt::format(
-      "{}, which writes it anew.\n# Settings of your own go to storpool.conf.d/NAME.conf.\n"
+      "{}, which writes it again.\n# Settings of your own go to storpool.conf.d/NAME.conf.\n"
       "SP_CLUSTER_NAME={}\nSP_CLUSTER_ID={}\nSP_AUTH_TOKEN={}\n",
       made_mark, config.cluster_name, api::location_id(config.cluster_id), token);
   text += floats ? api_lines(config.floating_address, config.api_port)

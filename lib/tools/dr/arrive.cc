@@ -130,9 +130,10 @@ Status start_arrived(Site& site, const Values& v) {
   const Status started = start_machines(site, machines_of(site, view.estate.config, members),
                                         {.also_off = v.all, .past_failures = v.partial});
   if (started.ok()) return {};
-  return Error(started.error().code(),
-               fmt::format("{}\nthe volumes are here: mend that, then give the same command again",
-                           started.error().message()));
+  return Error(
+      started.error().code(),
+      fmt::format("{}\nthe volumes are here: correct that, then give the same command again",
+                  started.error().message()));
 }
 
 Status report(Site& site, const Values& v) {
@@ -232,7 +233,7 @@ Result<Choice> choose_as_asked(const care::Estate& estate, const Ledger& ledger,
   if (choice.members.empty())
     return Error(
         Code::not_found,
-        fmt::format("no machine of plan {} has a whole point here{}: see 'sp-vcctl status'{}",
+        fmt::format("no machine of plan {} has a complete point here{}: see 'sp-vcctl status'{}",
                     ledger.plan.name, v.point.empty() ? "" : " that is so old",
                     choice.gone.empty() ? "" : ", or give --gone"));
   for (const Member& member : choice.members)
@@ -247,7 +248,7 @@ Result<Choice> choose_as_asked(const care::Estate& estate, const Ledger& ledger,
     warn(split_text(entity));
   }
   if (choice.missing.empty() || v.partial) return choice;
-  for (std::string& what : choice.missing) what += " has no whole point here";
+  for (std::string& what : choice.missing) what += " has no complete point here";
   return refusal(choice.missing, "nothing was done: --partial goes on with the others");
 }
 

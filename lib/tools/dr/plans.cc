@@ -222,8 +222,8 @@ Status set_plan(vcctl::Cluster& cluster, const Values& v, const std::string& tex
     const auto before = sites::ledger_of(bucket.pairs, v.plan);
     if (before.ok() && before->plan.sites != plan.sites)
       return Error(Code::refused,
-                   fmt::format("the sites of a plan stay as they are: 'sp-dr switch' moves "
-                               "it, and 'sp-dr remove {}' makes room for another",
+                   fmt::format("the sites of a plan stay as they are: 'sp-dr switch' moves it, and "
+                               "'sp-dr remove {}' lets you set another",
                                v.plan));
     if (!sites::ledger_of(after, v.plan).ok()) {
       SP_TRY(care::Tags records, first_records(cluster, plan));

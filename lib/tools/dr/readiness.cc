@@ -48,7 +48,7 @@ std::vector<std::string> point_problems(const care::Estate& estate, const Ledger
   const std::string& standby = runs_here(ledger) ? ledger.peer() : ledger.work.here;
   for (const Cover& cover : covers_of(estate, ledger)) {
     if (!cover.time_s)
-      problems.push_back(fmt::format("{} has no whole point at {}", cover.entity, standby));
+      problems.push_back(fmt::format("{} has no complete point at {}", cover.entity, standby));
     else if (cover.may_lack_data)
       problems.push_back(fmt::format(
           "the newest point of {} at {} may lack blocks, because its template has lost data",

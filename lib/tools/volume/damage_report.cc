@@ -41,7 +41,7 @@ int print_damage(const std::string& program, const std::string& name, const Dama
                "whether there was\n",
                program, name, format_size(unknown));
   if (lost == 0) return cli::exit_done;
-  fmt::print(stderr, "{}: {}: {} are whole, {} are lost and written as zeros\n", program, name,
+  fmt::print(stderr, "{}: {}: {} are intact, {} are lost and written as zeros\n", program, name,
              format_size(damage.bytes(Kind::there)), format_size(lost));
   return cli::fail(program, Error(Code::damaged, damage.lost_text()));
 }

@@ -51,8 +51,8 @@ TEST_CASE("a stream takes the room of a volume that cannot fit, and not of a com
     sites.berlin.cluster.write(sites.berlin.cluster.map().find_volume("huge")->id, block, {1});
   sites.pass(std::chrono::hours(1));
   sites.take_points(sites.berlin);
-  REQUIRE(fails_with(send_with_room("huge", 50), "no room"));
-  REQUIRE(fails_with(send_with_room("vmid=2", 1), "no room"));
+  REQUIRE(fails_with(send_with_room("huge", 50), "no free space"));
+  REQUIRE(fails_with(send_with_room("vmid=2", 1), "no free space"));
   REQUIRE_EQ(trouble(send_with_room("vmid=1", 0)), "");
   // Its first disk is still there.
   CHECK_EQ(trouble(send_with_room("vmid=2", 1)), "");
@@ -91,7 +91,7 @@ TEST_CASE("a point that the site refuses to name does not hold up newer ones") {
   sites.create(sites.potsdam, "data", as_one_volume);
   REQUIRE(sites.take_points(sites.berlin) == sites.take_points(sites.potsdam));
   REQUIRE_EQ(trouble(sites.send(sites.berlin)), "");
-  REQUIRE(fails_with(sites.send(sites.potsdam), "do not make one point whole"));
+  REQUIRE(fails_with(sites.send(sites.potsdam), "are not one complete point"));
   const std::string slot = sites.send_points(sites.potsdam);
   CHECK(sites.read(sites.rome, "berlin:data@vc-" + slot) == 1);
 }

@@ -140,7 +140,7 @@ TEST_CASE("writes that find a disk full wait, and go on when something was disca
   waiting.start(rig, full + write_blocks, 90'000, 1);  // behind one that waits
   rig.world.run_for(seconds(60));
   CHECK_EQ(rig.clients[0].volume->counters().without_room, 20);
-  CHECK_NE(rig.clients[0].volume->waits_for().find("waits for room"), std::string::npos);
+  CHECK_NE(rig.clients[0].volume->waits_for().find("waits for free space"), std::string::npos);
   // Nothing else waits with them.
   for (uint64_t i = 0; i < 20; ++i) REQUIRE(rig.write(100 + i, 70'000 + i).ok());
   CHECK_EQ(*rig.read(7), 8);

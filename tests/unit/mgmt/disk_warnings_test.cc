@@ -92,7 +92,7 @@ TEST_CASE("data that no copy has whole is named once, by volume, length and offs
   report.report.news.lost = {{volume.first, 1638400, 4096}};
   bench.member.report_list = {report, report};
   CHECK_EQ(text_of(bench, "DATA-LOST"),
-           "volume " + volume.second.name + ", 4 KiB at 1638400: no copy has it whole\n");
+           "volume " + volume.second.name + ", 4 KiB at 1638400: no copy has it intact\n");
 }
 
 TEST_CASE("a disk that was not verified in full for weeks is named") {

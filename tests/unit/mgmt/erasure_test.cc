@@ -117,7 +117,7 @@ TEST_CASE("figures of erasure coding are sums, or unknown") {
   row = bench.status();
   CHECK(row["erasure"]["raw"].is_null());
   CHECK(row["onDiskSize"].integer_or_zero() == 1500 * limits::block_bytes);
-  CHECK(row["erasure"]["waits"].text_or_empty() == "2 of 2 bands: disk 400 is away");
+  CHECK(row["erasure"]["waits"].text_or_empty() == "2 of 2 bands: disk 400 is offline");
   bench.member.row.services.at({ServiceKind::server, 4, 1}).up = false;
   CHECK(bench.status()["erasure"]["codedPercent"].is_null());
 }
@@ -137,7 +137,7 @@ TEST_CASE("bands say what they lack, and how many more losses they stand") {
             .boolean_or_false());
   CHECK(bench.data("GET", "VolumeRelocatorStatus")["volumesToRelocate"].integer_or_zero() > 0);
   map.disks.at(400).up = false;
-  CHECK(bench.finds("(band 1) lacks 2 columns, and stands no more loss; disk 400 is away"));
+  CHECK(bench.finds("(band 1) lacks 2 columns, and stands no more loss; disk 400 is offline"));
   map.bands.at({1, 1}).columns[3] = 0;
   CHECK(bench.finds("(band 1) has fewer than 2 columns"));
   CHECK(bench.finds("BANDS-DOWN"));

@@ -114,10 +114,11 @@ TEST_CASE_FIXTURE(StateBench, "what empties the trash as a side effect says so")
   for (int i = 0; i <= 64; ++i) {
     snapshot("v", fmt::format("s{}", i));
     CHECK_EQ(post(fmt::format("SnapshotDelete/s{}", i))["note"].text_or_empty(),
-             i < 64 ? "" : "gone from the trash for good: s0");
+             i < 64 ? "" : "deleted permanently from the trash: s0");
   }
   post("VolumeDelete/v");
-  CHECK(mentions(call("POST", "VolumeTemplateDelete/t"), "gone from the trash for good: v, s1"));
+  CHECK(mentions(call("POST", "VolumeTemplateDelete/t"),
+                 "deleted permanently from the trash: v, s1"));
 }
 
 TEST_CASE_FIXTURE(StateBench, "a driver reverts a volume that takes no writes") {

@@ -350,7 +350,7 @@ Result<std::unique_ptr<Disk>> KernelDiskOpener::open(const std::string& path,
                  {{"path", path}});
   }
   if (!file.reserved.ok()) {
-    log_.warning("a file has no room of its own: writes to it fail once its file system is full",
+    log_.warning("a file has no reserved space: writes to it fail once its file system is full",
                  {{"path", path}, {"why", file.reserved.error().message()}});
   }
   if (file.size_bytes < alignment) {

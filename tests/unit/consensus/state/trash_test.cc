@@ -99,7 +99,7 @@ TEST_CASE("to commands a deleted volume is not there, but its content stays") {
   CHECK(world.map().trash.empty());
   CHECK(world.map().layers.empty());
   CHECK(world.map().is_deleted(world.a));
-  world.refused(RestoreVolume{world.a, ""}, Code::not_found, "can be had back");
+  world.refused(RestoreVolume{world.a, ""}, Code::not_found, "can be restored");
 }
 
 TEST_CASE("a volume comes back as it was") {
@@ -248,9 +248,9 @@ TEST_CASE("a purge that comes late spares what was had back, or deleted anew") {
   world.trash(world.a, 5);
   const PurgeVolumes late = world.purge({world.a});
   world.done(RestoreVolume{world.a, ""});
-  world.refused(late, Code::stale, "had back");
+  world.refused(late, Code::stale, "was restored");
   world.trash(world.a, 6);
-  world.refused(late, Code::stale, "had back");
+  world.refused(late, Code::stale, "was restored");
   world.refused(world.purge({world.a}, false), Code::not_found, "does not exist");
   const PurgeVolumes timely = world.purge({world.a});
   world.done(timely);

@@ -83,7 +83,7 @@ TEST_CASE("a column that its disk lacks is 0, one whose disk was not given is be
   wreck.disks.erase(30);
   wreck.holds(31, 2, 5);  // before disk 30, or after it: both stay
   CHECK(wreck.has({0, 20, 30, 40}, {10, 20, 31, 40}));
-  CHECK(wreck.says("made anew: 0 of band 1.0"));
+  CHECK(wreck.says("are rebuilt: 0 of band 1.0"));
 }
 
 TEST_CASE("a scheme that is newer than the state is restored and paused, an older one is not") {

@@ -281,7 +281,7 @@ TEST_CASE("keeper: a column is not filled while a disk is away that it needs") {
   CHECK_EQ(rig.sum(&News::stripes_all), 3);
   CHECK_EQ(rig.sum(&News::stripes_made), 1);
   CHECK_EQ(rig.sum(&News::bytes_made), 2 * 4096);
-  CHECK_EQ(rig.keeper.news().back().waits_for, "band 1.0: too many disks of band 0 are away");
+  CHECK_EQ(rig.keeper.news().back().waits_for, "band 1.0: too many disks of band 0 are offline");
   rig.set_up(1, true);
   rig.come_to_rest();
   for (const Coded& coded : all) CHECK(rig.has(coded, 0));

@@ -114,7 +114,7 @@ TEST_CASE("lost protection, bad copies, unknown sites and plans at risk each hav
   CHECK(judge_care(facts).kind() == "WARNING CareEnded");
   facts.unknown_sites = {"oslo"};
   facts.sites = {{"rome", false, 0, "", {"web differs"}}};
-  facts.plans = {{.name = "shop", .risks = {"web has no whole point at rome"}}};
+  facts.plans = {{.name = "shop", .risks = {"web has no complete point at rome"}}};
   CHECK(judge_sites(facts).kind() == "CRITICAL PlanAtRisk SiteCopyBad SiteUnknown");
 }
 
