@@ -11,6 +11,7 @@
 
 #include "health/sheet_json.h"
 #include "platform/io/linux/file_lock.h"
+#include "platform/os/replace_file_linux.h"
 
 namespace sp::health {
 
@@ -41,18 +42,10 @@ std::string sheet_path(ClusterId cluster, NodeId node) {
 }
 
 Status write_sheet(const std::string& path, const Sheet& sheet) {
-  std::error_code ignored;  // the open says what is wrong
+  std::error_code ignored;  // the write says what is wrong
   std::filesystem::create_directories(std::filesystem::path(path).parent_path(), ignored);
-  const std::string text = sheet_json(sheet), draft = path + ".new";
-  const io::OwnedFd file(
-      ::open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0644));
-  if (file.get() < 0) return io::system_error(draft, "create", errno);
-  errno = ENOSPC;  // of a short write
-  if (::fchmod(file.get(), 0644) != 0 ||
-      ::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size()))
-    return io::system_error(draft, "write", errno);
-  if (::rename(draft.c_str(), path.c_str()) != 0) return io::system_error(path, "replace", errno);
-  return {};
+  return os::replace_file(path, sheet_json(sheet),
+                          {.mode = 0644, .durability = os::Durability::cached});
 }
 
 Sheet read_sheet(const std::string& path) {

@@ -3,10 +3,10 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <sstream>
 
 #include "platform/os/os_linux.h"
+#include "platform/os/replace_file_linux.h"
 
 namespace sp::attach {
 
@@ -44,11 +44,8 @@ bool has(const std::vector<std::string>& names, const std::string& name) {
 // Never missing for a moment: systemd unmounts what is on a device that loses its name.
 Status write_names(const std::string& file, const std::vector<std::string>& names) {
   SP_TRY(const std::string text, udev_properties(names));
-  const std::string path = std::string(folder) + "/" + file;
-  const std::string fresh = std::string(folder) + "/." + file;
-  SP_CHECK(os::write_small_file(fresh, text));
-  if (::rename(fresh.c_str(), path.c_str()) != 0) return os::system_error("write " + path, errno);
-  return ok_status();
+  return os::replace_file(std::string(folder) + "/" + file, text,
+                          {.mode = 0600, .durability = os::Durability::cached});
 }
 
 void have_rules_run(const std::string& kernel) {

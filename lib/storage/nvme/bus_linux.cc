@@ -5,6 +5,7 @@
 
 #include <cerrno>
 
+#include "platform/os/replace_file_linux.h"
 #include "storage/nvme/claim_linux.h"
 #include "storage/nvme/pci_linux.h"
 
@@ -19,8 +20,8 @@ constexpr int scan_pauses_max = 400;
 // The kernel removes a device right after its driver has let go. No driver should get it between.
 constexpr auto removal_time = std::chrono::seconds(1);
 
-Status write_file(const std::string& path, Bytes bytes, int flags = 0) {
-  const io::OwnedFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC | flags, 0600));
+Status write_file(const std::string& path, Bytes bytes) {
+  const io::OwnedFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
   if (file.get() < 0 || ::write(file.get(), bytes.data(), bytes.size()) != std::ssize(bytes))
     return io::system_error(path, "cannot be written", errno);
   return {};
@@ -144,10 +145,9 @@ Status LinuxBus::write_ledger(const KernelDrive& drive, const std::string& seria
                               const std::vector<Extent>& extents) const {
   const auto ledger = std::make_unique<Ledger>();
   ledger->begin(serial, extents);
-  const std::string path = ledger_path(drive.address), draft = path + ".new";
-  SP_CHECK(write_file(draft, std::as_bytes(std::span(ledger.get(), 1)), O_CREAT | O_TRUNC));
-  if (rename(draft.c_str(), path.c_str()) != 0) return io::system_error(path, "rename", errno);
-  return {};
+  return os::replace_file(ledger_path(drive.address),
+                          {reinterpret_cast<const char*>(ledger.get()), sizeof(Ledger)},
+                          {.mode = 0600, .durability = os::Durability::cached});
 }
 
 // Without a driver's name: the one that the kernel chooses.

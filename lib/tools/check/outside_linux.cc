@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "platform/os/program_linux.h"
+#include "platform/os/replace_file_linux.h"
 #include "tools/check/outside.h"
 
 namespace sp::check {
@@ -77,13 +78,11 @@ Result<std::string> read_state(const std::string& path) {
 }
 
 Status write_state(const std::string& path, const std::string& text) {
-  std::string fresh = path + '.' + std::string(6, 'X');  // mkostemp fills them in
-  const Descriptor file(::mkostemp(fresh.data(), O_CLOEXEC));
-  if (file.fd() < 0) return system_failure(path);
-  if (write_all(file.fd(), text) && ::rename(fresh.c_str(), path.c_str()) == 0) return {};
-  const Error error = system_failure(path);
-  ::unlink(fresh.c_str());
-  return error;
+  const Status written = os::replace_file(
+      path, text,
+      {.mode = 0600, .durability = os::Durability::cached, .has_concurrent_writers = true});
+  if (written.ok()) return {};
+  return Error(Code::io, written.error().message());
 }
 
 std::string host_name() {

@@ -12,6 +12,7 @@
 
 #include "platform/os/os_linux.h"
 #include "platform/os/program_linux.h"
+#include "platform/os/replace_file_linux.h"
 #include "tools/cli/recovery_key.h"
 #include "tools/cli/text_file.h"
 
@@ -61,18 +62,6 @@ Result<std::string> encrypt_credential(const std::string& text) {
   SP_TRY(const std::string again, decrypt_credential(credential));
   if (again != text) return Error(Code::failed, "systemd-creds does not return what it was given");
   return credential;
-}
-
-Status replace_secret_file(const os::Fd& folder, const std::string& path, const std::string& text) {
-  const std::string part = path + ".new";
-  unlink(part.c_str());
-  const os::Fd file(::open(part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  if (file && write_from_start(file, text) && fsync(file.number()) == 0 &&
-      rename(part.c_str(), path.c_str()) == 0 && fsync(folder.number()) == 0)
-    return {};
-  const Error error = os::system_error("cannot write " + path, errno);
-  unlink(part.c_str());
-  return error;
 }
 
 }  // namespace
@@ -159,7 +148,10 @@ Status add_disk_secret(const Config& config, const NodeConfig& node, const crypt
   if (source.kind == SecretSource::Kind::systemd_creds) {
     SP_TRY(text, encrypt_credential(text));
   }
-  return replace_secret_file(folder, path, text);
+  const Status written =
+      os::replace_file(folder, path, text, {.mode = 0600, .durability = os::Durability::flushed});
+  if (written.ok()) return {};
+  return Error(written.error().code(), "cannot " + written.error().message());
 }
 
 }  // namespace sp::cli

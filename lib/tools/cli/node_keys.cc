@@ -9,6 +9,7 @@
 
 #include "platform/io/packet_linux.h"
 #include "platform/os/os_linux.h"
+#include "platform/os/replace_file_linux.h"
 #include "tools/cli/text_file.h"
 
 namespace sp::cli {
@@ -21,14 +22,10 @@ constexpr mode_t trust_file_mode = key_file_mode | S_IROTH;  // every caller of 
 constexpr std::string_view key_file_format = "sp-node-key-1";
 
 // Root may write these files for a beacon that runs as another user.
-Status give_to_owner_of(const os::Fd& directory, const os::Fd& file, mode_t mode,
-                        const std::string& path) {
-  struct stat owner {};
-  if (fstat(directory.number(), &owner) != 0 ||
-      (geteuid() == 0 && fchown(file.number(), owner.st_uid, owner.st_gid) != 0) ||
-      fchmod(file.number(), mode) != 0)
-    return os::system_error("set the owner and mode of " + path, errno);
-  return {};
+Result<std::optional<os::FileOwner>> owner_below(const os::Fd& directory, const std::string& path) {
+  struct stat status {};
+  if (fstat(directory.number(), &status) != 0) return os::system_error("stat " + path, errno);
+  return geteuid() == 0 ? std::optional(os::FileOwner{status.st_uid, status.st_gid}) : std::nullopt;
 }
 
 class KeyFiles final : public wire::KeyStore {
@@ -94,25 +91,19 @@ class KeyFiles final : public wire::KeyStore {
     if (!is_new && errno != EEXIST) return os::system_error("create " + directory_, errno);
     SP_TRY(os::Fd directory, os::open_fd(directory_, O_RDONLY | O_DIRECTORY | O_NOFOLLOW));
     if (!is_new) return directory;
-    SP_CHECK(give_to_owner_of(parent, directory, key_directory_mode, directory_));
+    SP_TRY(const auto owner, owner_below(parent, state_dir_));
+    if ((owner && fchown(directory.number(), owner->user, owner->group) != 0) ||
+        fchmod(directory.number(), key_directory_mode) != 0)
+      return os::system_error("set the owner and mode of " + directory_, errno);
     if (fsync(parent.number()) != 0) return os::system_error("flush " + state_dir_, errno);
     return directory;
   }
 
   Status replace(const std::string& name, const std::string& text, mode_t mode) const {
     SP_TRY(const os::Fd directory, open_directory());
-    const int at = directory.number();
-    const std::string part = name + ".new", path = directory_ + "/" + name;
-    (void)unlinkat(at, part.c_str(), 0);
-    const os::Fd file(openat(at, part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR));
-    if (!file) return os::system_error("create " + path, errno);
-    SP_CHECK(give_to_owner_of(directory, file, mode, path));
-    errno = ENOSPC;  // the reason for a short write
-    if (write(file.number(), text.data(), text.size()) != std::ssize(text) ||
-        fsync(file.number()) != 0 || renameat(at, part.c_str(), at, name.c_str()) != 0 ||
-        fsync(at) != 0)
-      return os::system_error("write " + path, errno);
-    return {};
+    SP_TRY(const auto owner, owner_below(directory, directory_));
+    return os::replace_file(directory, directory_ + "/" + name, text,
+                            {.mode = mode, .durability = os::Durability::flushed, .owner = owner});
   }
 
   const ClusterId cluster_;

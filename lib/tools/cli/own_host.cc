@@ -1,15 +1,12 @@
 #include "tools/cli/own_host.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
-#include <cstdio>
 #include <sstream>
 
 #include "cluster/map/client_host.h"
-#include "platform/os/os_linux.h"
+#include "platform/os/replace_file_linux.h"
 #include "tools/cli/text_file.h"
 
 namespace sp::cli {
@@ -52,15 +49,10 @@ Result<NodeConfig> own_host(const Config& config) {
 }
 
 Status save_own_host(const Config& config, const NodeConfig& host) {
-  const std::string path = host.state_dir + "/host", part = path + ".new";
-  SP_CHECK(os::write_small_file(part, fmt::format("{} {:016x} {} {}\n", host_file_format,
-                                                  config.cluster_id, host.id, host.name)));
-  SP_TRY(const os::Fd file, os::open_fd(part, O_RDONLY));
-  SP_TRY(const os::Fd directory, os::open_fd(host.state_dir, O_RDONLY | O_DIRECTORY));
-  if (fchmod(file.number(), host_file_mode) != 0 || fsync(file.number()) != 0 ||
-      std::rename(part.c_str(), path.c_str()) != 0 || fsync(directory.number()) != 0)
-    return os::system_error("write " + path, errno);
-  return {};
+  return os::replace_file(
+      host.state_dir + "/host",
+      fmt::format("{} {:016x} {} {}\n", host_file_format, config.cluster_id, host.id, host.name),
+      {.mode = host_file_mode, .durability = os::Durability::flushed});
 }
 
 Status check_is_node(NodeId own) {

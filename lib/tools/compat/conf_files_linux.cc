@@ -1,16 +1,14 @@
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <grp.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <cstdlib>
-#include <cstring>
 #include <filesystem>
 #include <set>
 #include <vector>
 
+#include "platform/os/replace_file_linux.h"
 #include "tools/cli/text_file.h"
 #include "tools/compat/conf_files.h"
 
@@ -33,12 +31,21 @@ std::vector<std::string> conf_files(const std::string& path) {
   return files;
 }
 
-bool set_access(int fd, const std::string& path) {
+// A file keeps its owner and mode. A new file belongs to the group of readers, if that is allowed.
+Status replace_conf(const std::string& path, const std::string& text) {
+  const auto replace = [&](mode_t mode, std::optional<os::FileOwner> owner) {
+    return os::replace_file(path, text,
+                            {.mode = mode,
+                             .durability = os::Durability::flushed,
+                             .owner = owner,
+                             .has_concurrent_writers = true});
+  };
   if (struct stat before{}; stat(path.c_str(), &before) == 0)
-    return fchown(fd, before.st_uid, before.st_gid) == 0 && fchmod(fd, before.st_mode & 0777) == 0;
+    return replace(before.st_mode & 0777, os::FileOwner{before.st_uid, before.st_gid});
   const group* readers = getgrnam(readers_group);
-  const bool shared = readers != nullptr && fchown(fd, geteuid(), readers->gr_gid) == 0;
-  return fchmod(fd, shared ? 0640 : 0600) == 0;
+  if (readers != nullptr && replace(0640, os::FileOwner{geteuid(), readers->gr_gid}).ok())
+    return {};
+  return replace(0600, std::nullopt);
 }
 
 }  // namespace
@@ -85,17 +92,9 @@ Status write_conf(const std::string& path, const std::string& text, bool overwri
                  fmt::format("{0} was not made by this command: move what you want to keep to "
                              "{0}.d/NAME.conf, and give --overwrite",
                              path));
-  std::string part = path + '.' + std::string(6, 'X');  // mkostemp fills them in
-  const int fd = mkostemp(part.data(), O_CLOEXEC);
-  errno = fd < 0 ? errno : ENOSPC;  // of a write that is short
-  const bool whole =
-      fd >= 0 && write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size()) &&
-      set_access(fd, path) && fsync(fd) == 0 && rename(part.c_str(), path.c_str()) == 0;
-  const std::string why = std::strerror(errno);
-  if (fd >= 0) close(fd);
-  if (whole) return {};
-  if (fd >= 0) unlink(part.c_str());
-  return Error(Code::io, fmt::format("cannot write {}: {}", path, why));
+  const Status written = replace_conf(path, text);
+  if (written.ok()) return {};
+  return Error(Code::io, "cannot " + written.error().message());
 }
 
 }  // namespace sp::compat
