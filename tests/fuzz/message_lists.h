@@ -95,7 +95,8 @@
   X(AskAbsent) \
   X(AbsentReply) \
   X(SetJournal) \
-  X(SetJournalReply)
+  X(SetJournalReply) \
+  X(CopyNote)
 
 #define SP_UNFUZZED_BODIES(X) \
   X(DetourOpen) \

@@ -48,7 +48,7 @@ log_in() { # VOLUME: sets $designator
 }
 copy() { # OUTCOME FROM-BLOCK TO-BLOCK COUNT
   local list
-  list=$(printf '0018004000000000%08x00000000' 28; printf 'e4000000%s0000000000000200' "$source" "$designator"; printf '02000018000000010000%04x%016x%016x' "$4" "$2" "$3")
+  list=$(printf '0018004000000000%08x00000000' 28; printf 'e4000000%s0000000000000200' "$source" "$destination"; printf '02000018000000010000%04x%016x%016x' "$4" "$2" "$3")
   for _ in 1 2; do # the attachment for an earlier copy may be going back just then
     scsi "83$(zeros 9)$(printf %08x $((${#list} / 2)))0000" "$list"
     [ "$outcome" = 0a/0d/02 ] || break
@@ -67,6 +67,7 @@ io from 'write -P 1 0 3M' 'write -P 2 3M 2M'
 log_in from
 source=$designator
 log_in to
+destination=$designator
 copy 00 1 3 $((6 * 2048))
 io to 'read -P 0 0 1536' "read -P 1 1536 $((3 * 2 ** 20 - 512))" "read -P 2 $((3 * 2 ** 20 + 1024)) 2M" "read -P 0 $((5 * 2 ** 20 + 1024)) 2M"
 
@@ -85,9 +86,17 @@ io from 'write -P 5 0 8k'
 copy 00 0 0 16
 io to 'read -P 5 0 8k'
 
+# A command that is sent to the source's service, which does not serve the destination.
+log_in from
+io to 'write -P 7 8M 8M'
+copy 00 2048 $((8 * 2048 + 1)) $((7 * 2048))
+io to 'read -P 7 8M 512' "read -P 1 $((8 * 2 ** 20 + 512)) 2M" "read -P 2 $((10 * 2 ** 20 + 512)) 2M" \
+  "read -P 0 $((12 * 2 ** 20 + 512)) 3M" "read -P 7 $((15 * 2 ** 20 + 512)) 512k"
+log_in to
+
 # A source that hosts may not use any more.
 io from 'write -P 6 0 8k'
 sp-target unexport from --all-hosts --force >/dev/null
 copy 0a/0d/02 0 0 16
 io to 'read -P 5 0 8k'
-echo "$name: copies from another owner and from the same one arrive"
+echo "$name: copies from another owner and from the same one arrive, at either end"

@@ -1,6 +1,6 @@
 // EXTENDED COPY (LID1) and RECEIVE COPY RESULTS (SPC-4 6.4, 6.18): from block to block, among the
-// exports of the group that the host may use. The source may be served anywhere, the destination
-// has to be served here. Whatever is refused, hosts copy themselves.
+// exports of the group that the host may use. Other services may serve both ends.
+// Whatever is refused, hosts copy themselves.
 #include "access/scsi/server.h"
 
 namespace sp::scsi {
@@ -13,7 +13,7 @@ namespace {
 
 constexpr size_t copy_header_bytes = 16, copy_target_bytes = 32, copy_segment_bytes = 28;
 constexpr size_t copy_targets_max = 8, copy_segments_max = 8, copy_list_bytes_max = 1024;
-constexpr uint32_t segment_size_max = 16 << 20, copy_step_bytes = 2 << 20, copies_max = 32;
+constexpr uint32_t segment_size_max = 16 << 20, copies_max = 32;
 constexpr uint8_t by_designator = 0xe4, block_to_block = 0x02;
 // After 15 s a host may have given up this path, and have written the same blocks by another one.
 constexpr auto copy_time_max = std::chrono::seconds(10);
@@ -70,7 +70,7 @@ std::optional<Sense> add_segment(Server& server, Octets targets, Octets segment,
     offsets[i] = first * sector_bytes;
   }
   const target::Exported &from = *ends[0], &to = *ends[1];
-  if (!to.device) {
+  if (!to.device && !server.view().copy_elsewhere) {
     // The host copies by itself and tells nobody, so this is how an administrator learns why.
     ++server.counts.refused;
     server.counts.refused_last = "EXTENDED COPY, another service serves the destination " + to.name;
@@ -82,6 +82,15 @@ std::optional<Sense> add_segment(Server& server, Octets targets, Octets segment,
     return why;
   copy.segments.push_back({from.volume, to.volume, offsets[0], offsets[1], count * sector_bytes});
   return std::nullopt;
+}
+
+bool overwrites_its_source(const Copy& copy) {
+  return std::ranges::any_of(copy.segments, [&copy](const Copy::Segment& written) {
+    return std::ranges::any_of(copy.segments, [&written](const Copy::Segment& read) {
+      return read.from == written.to && read.from_offset < written.to_offset + written.size &&
+             written.to_offset < read.from_offset + read.size;
+    });
+  });
 }
 
 // Nothing is copied unless the whole list is right.
@@ -97,6 +106,12 @@ std::optional<Sense> parse_copy(Server& server, Octets list, Copy& copy) {
   if (const auto why = check_segments(segments)) return why;
   for (size_t at = 0; at < segments.size(); at += copy_segment_bytes)
     if (const auto why = add_segment(server, targets, segments.subspan(at), copy)) return why;
+  // A host cannot repeat such a copy, and one lost message would end it halfway.
+  const auto is_remote = [&server](const Copy::Segment& segment) {
+    return !server.find_export(segment.to)->device;
+  };
+  if (overwrites_its_source(copy) && std::ranges::any_of(copy.segments, is_remote))
+    return sense::copy_target_unreachable;
   const bool holds_results = (list[1] >> 3 & 3) == 0;
   if (holds_results) copy.list = list[0];
   return std::nullopt;
@@ -130,15 +145,6 @@ void step_written(Server& server, Job& job, Outcome&) {
   copy_next(server, job);
 }
 
-bool overwrites_its_source(const Copy& copy) {
-  return std::ranges::any_of(copy.segments, [&copy](const Copy::Segment& written) {
-    return std::ranges::any_of(copy.segments, [&written](const Copy::Segment& read) {
-      return read.from == written.to && read.from_offset < written.to_offset + written.size &&
-             written.to_offset < read.from_offset + read.size;
-    });
-  });
-}
-
 // A host repeats a copy that has failed, so one that has changed its own source must go on.
 bool is_given_up(const Server& server, const Copy& copy) {
   return server.now() - copy.began > copy_time_max &&
@@ -160,6 +166,40 @@ void step_read(Server& server, Job& job, Outcome& outcome) {
   if (!copy.other) job.tickets.push_back(ticket);
 }
 
+void commit_remote_step(Server& server, Job& job, Outcome& report) {
+  // Under RESERVE(6) the owner answers so.
+  if (!report.ok() && report.verdict != Verdict::conflict) return copy_failed(server, job, report);
+  Copy& copy = *job.copy;
+  const Copy::Segment& segment = copy.segments[copy.progress.segments];
+  if (server.find_export(segment.from) == nullptr || server.find_export(segment.to) == nullptr ||
+      is_given_up(server, copy))
+    return server.fail(job, sense::copy_target_unreachable);
+  copy.at = segment.to;
+  copy.remote->commit(server.then(job, step_written, copy_failed));
+}
+
+// The command may have waited in a socket while the host went on at another owner of this unit.
+// Only the owner gets a report.
+void remote_step_prepared(Server& server, Job& job, Outcome&) {
+  job.copy->at = server.nexus().volume;
+  job.tickets.push_back(
+      server.access().report(server.then(job, commit_remote_step, commit_remote_step)));
+}
+
+void prepare_remote_step(Server& server, Job& job, ClientId owner) {
+  Copy& copy = *job.copy;
+  const Copy::Segment& segment = copy.segments[copy.progress.segments];
+  if (owner == 0 || !server.view().copy_elsewhere)
+    return server.fail(job, sense::copy_target_unreachable);
+  copy.at = segment.to;
+  copy.other.reset();
+  copy.remote = server.view().copy_elsewhere(
+      owner,
+      {segment.from, segment.to, segment.from_offset + job.offset, segment.to_offset + job.offset,
+       static_cast<uint32_t>(job.size), server.nexus().text},
+      server.then(job, remote_step_prepared, copy_failed));
+}
+
 // One step after the other: a segment may read what the one before has written.
 void copy_next(Server& server, Job& job) {
   Copy& copy = *job.copy;
@@ -173,11 +213,13 @@ void copy_next(Server& server, Job& job) {
 
   const Copy::Segment& segment = copy.segments[progress.segments];
   const uint64_t rest = segment.size - copy.segment_bytes;
-  const auto size = static_cast<uint32_t>(std::min<uint64_t>(rest, copy_step_bytes));
+  const auto size = static_cast<uint32_t>(std::min<uint64_t>(rest, wire::copy_step_bytes_max));
   // From the end, where it would write over what it has yet to read.
   const bool backwards = segment.from == segment.to && segment.from_offset < segment.to_offset;
   job.offset = backwards ? rest - size : copy.segment_bytes;
   job.size = size;
+  if (const target::Exported* const to = server.find_export(segment.to); to && !to->device)
+    return prepare_remote_step(server, job, to->owner);
   const uint64_t offset = segment.from_offset + job.offset;
   if (target::Access* const from = access_to(server, copy, segment.from)) {
     const auto ticket = from->read(offset, size, server.then(job, step_read, copy_failed));

@@ -25,9 +25,10 @@ struct Copy {
   std::optional<uint8_t> list;  // its identifier, if the host may ask for its progress
   Progress progress;
   io::Instant began;
-  uint64_t segment_bytes = 0;             // that are done of the present one
-  VolumeId at = 0;                        // whose part is under way
-  std::unique_ptr<target::Access> other;  // to that, if it is another export of this service
+  uint64_t segment_bytes = 0;                  // that are done of the present one
+  VolumeId at = 0;                             // whose part is under way
+  std::unique_ptr<target::Access> other;       // to that, if it is another export of this service
+  std::unique_ptr<target::RemoteCopy> remote;  // the step, if another service does it
 };
 
 struct Job {

@@ -50,6 +50,24 @@ Access::Ticket Access::or_write(uint64_t offset, Buffer data, Done done) {
   return device_->submit(operation->with(offset, std::move(data)));
 }
 
+std::optional<Access::Ticket> Access::hold(uint64_t offset, uint64_t size, Buffer data, Done done) {
+  using Kind = ExportedDevice::Kind;
+  SP_ASSERT(data.size() == 0 || data.size() == size);
+  auto* const operation =
+      device_->make_operation(*this, data.size() == 0 ? Kind::zero : Kind::write, std::move(done));
+  operation->with(offset, std::move(data))->size = size;
+  operation->is_held = true;
+  const Ticket ticket = device_->submit(operation);
+  return device_->find_held(ticket) != nullptr ? std::optional(ticket) : std::nullopt;
+}
+
+void Access::release(Ticket ticket) {
+  auto* const operation = device_->find_held(ticket);
+  if (operation == nullptr) return;
+  operation->is_held = false;
+  if (--operation->waits_for == 0) device_->start(operation);
+}
+
 Access::Ticket Access::look_up(uint64_t offset, Done done) {
   auto* const operation =
       device_->make_operation(*this, ExportedDevice::Kind::look_up, std::move(done));

@@ -14,6 +14,7 @@
 // shared, not copied: nobody changes one that was given. Thread rule: the reactor's.
 #pragma once
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "access/target/reservations.h"
@@ -77,6 +78,10 @@ class Access {
   // Nothing comes between the reading and the writing. Both Buffers are equally long.
   Ticket compare_and_write(uint64_t offset, Buffer expected, Buffer data, Done done);
   Ticket or_write(uint64_t offset, Buffer data, Done done);
+  // A write, or with no data a zero(), that takes its place in the order now, and begins only after
+  // release(). No ticket: it has no place, and its completion says why.
+  std::optional<Ticket> hold(uint64_t offset, uint64_t size, Buffer data, Done done);
+  void release(Ticket ticket);  // once; it does nothing to a change that has ended
   // From `offset` on `number` bytes, at least one sector, are all `mapped` or all not.
   Ticket look_up(uint64_t offset, Done done);
   // Done, conflict or away: for a flush, which has nothing to do, and for commands without blocks.

@@ -89,7 +89,7 @@ void Doors::Watch::look() {
   if (away <= standstill_max) return;
   awake = now;
   if (sockets.empty() || SP_PLANTED_BUG(target_executes_old_bytes)) return;
-  host.log.warning("this service stood still; its hosts have to connect again",
+  host.log.warning("this service hung; its hosts have to connect again",
                    {{"ms", std::chrono::duration_cast<std::chrono::milliseconds>(away).count()}});
   cut(nullptr);
 }

@@ -40,6 +40,7 @@ ExportVolumes::ExportVolumes(io::Host& host, member::Options options, map::Proto
     events_.add_news(report.news.target);
     return report;
   };
+  if (events_.copy_note) of_home.copy_note = events_.copy_note;
   member_ = member::Member::start(host, std::move(options), std::move(of_home));
   home_.view = member_.get();
   timer_.arm(visits_interval, [this] { tick(); });

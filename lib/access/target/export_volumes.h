@@ -24,7 +24,8 @@ class ExportVolumes {
     std::function<void()> drop_lost;
     // After the volumes know. The changes are those of any member; none: anything may have changed.
     std::function<void(const std::vector<map::Change>&)> changed;
-    std::function<void(wire::TargetNews&)> add_news;  // to the report for the own cluster
+    std::function<void(wire::TargetNews&)> add_news;         // to the report for the own cluster
+    std::function<void(const wire::CopyNote&)> copy_note{};  // may be empty
   };
 
   ExportVolumes(io::Host& host, member::Options options, map::Protocol protocol,

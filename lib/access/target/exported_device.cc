@@ -107,6 +107,7 @@ void ExportedDevice::enter(Operation* operation) {
   for (const Place& earlier : order_)
     if (earlier.changes && earlier.first < place.end && place.first < earlier.end)
       ++operation->waits_for;
+  if (operation->is_held) ++operation->waits_for;
   const bool unlocked =
       operation->kind == Kind::compare_and_write && SP_PLANTED_BUG(target_compares_without_lock);
   operation->ordered = (place.changes && !unlocked) || operation->waits_for > 0;
@@ -115,6 +116,12 @@ void ExportedDevice::enter(Operation* operation) {
   if (operation->kind == Kind::compare_and_write && operation->size <= block_bytes)
     hurry(operation, place.first, place.end);
   operation->waits_for == 0 ? start(operation) : watch(operation);
+}
+
+ExportedDevice::Operation* ExportedDevice::find_held(Access::Ticket ticket) const {
+  for (const Place& place : order_)
+    if (place.operation->id == ticket && place.operation->is_held) return place.operation;
+  return nullptr;
 }
 
 void ExportedDevice::hurry(Operation* operation, uint64_t first_block, uint64_t end_block) {

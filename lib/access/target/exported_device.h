@@ -84,6 +84,7 @@ class ExportedDevice : public std::enable_shared_from_this<ExportedDevice> {
   Verdict refusal(const Operation& operation) const;
   bool may(const Access& access, Need need) const;
   void enter(Operation* operation);
+  Operation* find_held(Access::Ticket ticket) const;
   void hurry(Operation* operation, uint64_t first_block, uint64_t end_block);
   void start(Operation* operation);
   void start_look_up(Operation* operation);

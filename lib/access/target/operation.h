@@ -15,9 +15,10 @@ struct ExportedDevice::Operation {
   uint64_t urgent_offset = 0, urgent_size = 0;  // as given to client::Urgency
   Buffer data, expected;
   Outcome outcome;
-  uint32_t waits_for = 0;                  // earlier changes
+  uint32_t waits_for = 0;                  // earlier changes, and its release
   io::Instant due = io::Instant::never();  // to have begun
   bool ordered = false, begun = false;
+  bool is_held = false;  // by Access::hold
   std::unique_ptr<client::ObjectBlocks> blocks;
   ReservationRequest request;
   std::unique_ptr<ReservationChange> change;

@@ -13,6 +13,7 @@ namespace {
 
 constexpr auto look_interval = std::chrono::milliseconds(100);
 constexpr auto confirm_patience = std::chrono::seconds(5);
+constexpr uint32_t level_of_remote_copies = 11;  // all beacons pass the notes on
 
 bool concerns_hosts(const map::Change& change) {
   using map::Table;
@@ -36,7 +37,8 @@ Service::Service(io::Host& host, ServiceOptions options, Addresses& addresses)
       volumes_(host, options_.member, options_.protocol, options_.tuning,
                {[this] { drop_lost(); },
                 [this](const std::vector<map::Change>& changes) { map_changed(changes); },
-                [this](wire::TargetNews& news) { add_news(news); }}),
+                [this](wire::TargetNews& news) { add_news(news); },
+                [this](const wire::CopyNote& note) { copies_.receive(note); }}),
       member_(&volumes_.member()),
       sources_(host, *member_, volumes_.servers(), self_, options_.shortcuts),
       view_{.self = self_},
@@ -174,6 +176,8 @@ void Service::show() {
                                uint32_t size, Access::Done done) {
     sources_.read(volume, nexus, offset, size, std::move(done));
   };
+  if (member_->map().cluster.feature_level >= level_of_remote_copies)
+    view.copy_elsewhere = std::bind_front(&RemoteCopies::prepare, &copies_);
   view.unseal = [this](const std::string& host, const std::string& secret) {
     return secrets_.open(member_->map(), host, secret);
   };

@@ -17,6 +17,7 @@
 #include "access/target/export_volumes.h"
 #include "access/target/exported_device.h"
 #include "access/target/portals.h"
+#include "access/target/remote_copies.h"
 #include "access/target/secret_opener.h"
 #include "access/target/sources.h"
 #include "access/target/space_watch.h"
@@ -80,6 +81,7 @@ class Service {
   SpaceWatch space_{host_, volumes_, [this] { show(); }};
   SecretOpener secrets_{options_.member.key.node_keys};
   View view_;
+  RemoteCopies copies_{host_, view_, [this](const wire::CopyNote& note) { member_->send(note); }};
   std::unique_ptr<Front> front_;
   Portals portals_;
   uint64_t confirmed_ = 0;

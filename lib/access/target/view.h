@@ -12,6 +12,7 @@
 
 #include "access/target/access.h"
 #include "cluster/map/network.h"
+#include "cluster/wire/copy_note.h"
 #include "platform/io/net.h"
 
 namespace sp::map {
@@ -67,6 +68,16 @@ struct KnownHost {
   std::string name{};                                    // as in the map
 };
 
+// A step of a copy at the service that owns its destination (target/remote_copies.h). Destroying it
+// drops a step that is not committed, and its completions.
+class RemoteCopy {
+ public:
+  virtual ~RemoteCopy() = default;
+  // After it is prepared, and only while this service owns the unit and the host waits for the
+  // command. After a failure the blocks may have been written or not.
+  virtual void commit(Access::Done done) = 0;
+};
+
 struct View {
   ClientId self = 0;
   std::map<std::string, Group> groups;     // of this service's protocol
@@ -76,6 +87,11 @@ struct View {
   std::function<void(VolumeId volume, const std::string& nexus, uint64_t offset, uint32_t size,
                      Access::Done done)>
       read_elsewhere;
+  // Likewise, prepares a step whose destination `owner` serves. Verdict::busy: that service or a
+  // volume cannot be reached. May be empty.
+  std::function<std::unique_ptr<RemoteCopy>(ClientId owner, wire::CopyStep step,
+                                            Access::Done prepared)>
+      copy_elsewhere{};
   // Opens a sealed secret (map/sealing.h). May be empty.
   std::function<Result<std::string>(const std::string& host, const std::string& secret)> unseal{};
 
@@ -97,7 +113,7 @@ const Portal* portal_of_owner(const Group& group, const Exported& exported, cons
 
 uint64_t size_for_hosts(uint64_t size_bytes);  // of a volume: its whole blocks
 
-// Without devices, and without read_elsewhere.
+// Without devices, and without the functions.
 View view_of(const map::Map& map, map::Protocol protocol, ClientId self);
 
 }  // namespace sp::target

@@ -485,6 +485,7 @@ void BeaconMember::on_message(Message message) {
     case MessageType::register_refused: return on_refused(message);
     case MessageType::command_reply: return on_command_reply(message);
     case MessageType::reports_reply: return on_reports_reply(message);
+    case MessageType::copy_note: return on_copy_note(message);
     case MessageType::ping: return connection_->send({MessageType::pong, message.request, {}, {}});
     case MessageType::confirmed: {
       const auto body = wire::decode<wire::Confirmed>(message.body);

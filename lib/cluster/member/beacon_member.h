@@ -27,6 +27,7 @@ class BeaconMember final : public Member {
   void confirm(uint64_t index, io::Duration timeout, Callback<void(Status)> done) override;
   void reports(Callback<void(Result<std::vector<ServiceReport>>)> done) override;
   void update_disks(std::vector<map::Disk> disks) override;
+  void send(const wire::CopyNote& note) override;
 
  private:
   struct PendingCommand {
@@ -91,6 +92,7 @@ class BeaconMember final : public Member {
   void leave_other_past();
   void on_command_reply(const wire::Message& message);
   void on_reports_reply(const wire::Message& message);
+  void on_copy_note(const wire::Message& message);
   void settle_commands();
   void confirmed(uint64_t index);
   // beacon_member_pauses.cc

@@ -69,7 +69,8 @@ class Member : public View {
         map_changed;  // empty vector: the whole map is new. Not called when only the index rises:
                       // nothing that concerns this service changed, and its fenced_index rises by
                       // itself
-    Callback<Report()> make_report;  // asked before each lease request
+    Callback<Report()> make_report;                     // asked before each lease request
+    Callback<void(const wire::CopyNote&)> copy_note{};  // from another target service
   };
 
   static std::unique_ptr<Member> start(io::Host& host, Options options, Events events);
@@ -89,6 +90,8 @@ class Member : public View {
   virtual void reports(Callback<void(Result<std::vector<ServiceReport>>)> done) = 0;
   // Registers again, e.g. with another list of disks (a disk was returned or given away).
   virtual void update_disks(std::vector<map::Disk> disks) = 0;
+  // To another target service. It is lost without a connection.
+  virtual void send(const wire::CopyNote&) {}
 };
 
 }  // namespace sp::member

@@ -1,5 +1,6 @@
 #include "cluster/wire/member_messages.h"
 
+#include "cluster/wire/copy_note.h"
 #include "cluster/wire/member_fields.h"
 
 namespace sp::wire {
@@ -35,6 +36,16 @@ SP_BODY(Register) {
 }
 
 SP_BODY(RegisterRefused) { c.text(m.text, reply_text_max); }
+
+SP_FIELDS(CopyStep) {
+  c(m.from), c(m.to), c(m.from_offset), c(m.to_offset), c(m.size);
+  c.text(m.nexus, copy_nexus_bytes_max);
+}
+
+SP_BODY(CopyNote) {
+  c(m.sender), c(m.receiver), c(m.id);
+  c.ranged(m.phase, 1, static_cast<uint64_t>(CopyPhase::failed)), c(m.step);
+}
 
 SP_BODY(MapPiece) {
   c(m.from_index), c(m.index), c(m.offset), c(m.total), c.list(m.bytes, map_piece_bytes);

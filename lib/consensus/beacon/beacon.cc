@@ -5,6 +5,7 @@
 
 #include "cluster/map/cluster_row.h"
 #include "cluster/member/key_keeper.h"
+#include "cluster/wire/copy_note.h"
 #include "consensus/beacon/addresses.h"
 #include "consensus/beacon/confinement.h"
 #include "consensus/beacon/host_sessions.h"
@@ -56,14 +57,18 @@ class BeaconImpl final : public Beacon {
                {[this](LinkId id, const wire::Identity& peer) { link_ready(id, peer); },
                 [this](LinkId id, Message message) { link_message(id, message); },
                 [this](LinkId id, const Error& why) { link_closed(id, why); }}),
-        sessions_(
-            host, links_, node_,
-            {[this](std::vector<std::byte> command, bool gone, Sessions::Done done) {
-               propose(std::move(command), gone, std::move(done));
-             },
-             [this](wire::NodeLeaseRequest request) { ask_leases(std::move(request)); },
-             [this](LinkId id, uint64_t request) { query_reports(id, request); },
-             [this](std::string_view name) { return consensus_->state().volume_named(name); }}),
+        sessions_(host, links_, node_,
+                  {[this](std::vector<std::byte> command, bool gone, Sessions::Done done) {
+                     propose(std::move(command), gone, std::move(done));
+                   },
+                   [this](wire::NodeLeaseRequest request) { ask_leases(std::move(request)); },
+                   [this](LinkId id, uint64_t request) { query_reports(id, request); },
+                   [this](std::string_view name) { return consensus_->state().volume_named(name); },
+                   [this](NodeId to, const wire::CopyNote& note) {
+                     constexpr auto type = MessageType::node_copy_note;
+                     if (protocol(to) >= wire::protocol_of(type))
+                       send(to, {type, 0, encode(note), {}});
+                   }}),
         proposals_(host, node_, options_.self.start_id,
                    [this](const wire::ForwardCommand& forward) {
                      send(leader_, {MessageType::forward_command, 0, encode(forward), {}});
@@ -358,6 +363,10 @@ void BeaconImpl::peer_message(NodeId from, Message message) {
       const auto [link, request] = query->second;
       if (body->last || !body->ok) queries_.erase(query);
       return sessions_.reports(link, request, *body);
+    }
+    case MessageType::node_copy_note: {
+      const auto note = wire::decode<wire::CopyNote>(message.body);
+      return note ? sessions_.deliver_note(from, *note) : malformed();
     }
     default: return;  // newer beacons may say more
   }

@@ -6,6 +6,7 @@
 #include "cluster/map/disk_rules.h"
 #include "cluster/map/host_secrets.h"
 #include "cluster/map/target_rules.h"
+#include "cluster/wire/copy_note.h"
 #include "cluster/wire/handshake.h"
 #include "consensus/beacon/leader.h"
 #include "consensus/beacon/lease_pace.h"
@@ -258,6 +259,10 @@ void Sessions::message(LinkId id, const Message& message) {
     case MessageType::command:
       return session.held ? hold_command(id, session, message) : command(id, session, message);
     case MessageType::reports_query: return events_.query_reports(id, message.request);
+    case MessageType::copy_note: {
+      const auto note = wire::decode<wire::CopyNote>(message.body);
+      return note ? take_note(session, *note) : malformed();
+    }
     default: return;  // newer services may say more
   }
 }

@@ -31,7 +31,8 @@ class Sessions {
     Callback<void(wire::NodeLeaseRequest)>
         ask_leases;  // to the leader; start id and applied index are filled in there
     Callback<void(LinkId, uint64_t request)> query_reports;
-    Callback<VolumeId(std::string_view name)> volume_named;  // in the state; 0: there is none
+    Callback<VolumeId(std::string_view name)> volume_named;     // in the state; 0: there is none
+    Callback<void(NodeId, const wire::CopyNote&)> pass_note{};  // to the beacon of that node
   };
   Sessions(io::Host& host, Links& links, NodeId self, Events events);
   // What this node is known to support: the least of its services; `newest` without any.
@@ -53,6 +54,8 @@ class Sessions {
   void granted(const wire::NodeLeaseGrant& grant);
   void confirmed(uint64_t index);
   void reports(LinkId id, uint64_t request, const wire::NodeReportsReply& reply);
+  // From the beacon of that node, which may be this one.
+  void deliver_note(NodeId from, const wire::CopyNote& note);
 
   // Processes that have the number of one that lives here, and are refused.
   std::vector<wire::Double> doubles() const;
@@ -125,6 +128,7 @@ class Sessions {
   void release(LinkId id);
   bool may_be_copy(LinkId id, const Session& session) const;
   void command(LinkId id, Session& session, const wire::Message& message);
+  void take_note(const Session& session, const wire::CopyNote& note);  // session_notes.cc
   void end(LinkId id, bool gone);
   LinkId link_of(ServiceId service) const;
   void reconcile_up(LinkId id, Session& session);

@@ -1,31 +1,8 @@
 // EXTENDED COPY.
-#include "unit/access/scsi/initiator.h"
+#include "unit/access/scsi/copy_list.h"
 
 namespace sp::scsi::test {
 namespace {
-
-struct Piece {
-  VolumeId from, to;
-  uint64_t from_block, to_block;
-  uint16_t count;
-};
-
-// Its targets are volumes 1 to 5, its list identifier is 9.
-Told& start_copy(Initiator& host, const std::vector<Piece>& pieces) {
-  std::string list = fmt::format("09 00 00a0 00000000 {:08x} 00000000", pieces.size() * 28);
-  for (int volume = 1; volume <= 5; ++volume)
-    list += fmt::format("e4 00 0000 01030010 60253500 0123456789abcdef {:08x} 00000000 00000200",
-                        volume);
-  for (const Piece& piece : pieces)
-    list += fmt::format("02 00 0018 {:04x} {:04x} 0000 {:04x} {:016x} {:016x}", piece.from - 1,
-                        piece.to - 1, piece.count, piece.from_block, piece.to_block);
-  const Buffer data = of_hex(list);
-  return host.run(block_cdb("8300", 0, static_cast<uint32_t>(data.size())), data);
-}
-
-std::string copy(Initiator& host, const std::vector<Piece>& pieces) {
-  return start_copy(host, pieces).how();
-}
 
 constexpr const char* status_of_copy = "84 00 09 00000000000000 000000ff";
 
@@ -55,7 +32,7 @@ TEST_CASE("segments follow each other, from volumes that are served here or else
   CHECK_EQ(host.data(block_cdb("9e12", 0, 24)).substr(40, 2), "01");
 }
 
-TEST_CASE("a copy to the volume of another service is listed as refused, with the reason") {
+TEST_CASE("below level 11 a copy to the volume of another service is listed as refused") {
   Shelf shelf;
   Initiator host(shelf);
   CHECK_EQ(copy(host, {{1, 3, 0, 0, 8}}), "0a/0d/02");

@@ -10,6 +10,7 @@
 #include "cluster/wire/beacon_messages.h"
 #include "cluster/wire/block_messages.h"
 #include "cluster/wire/check_messages.h"
+#include "cluster/wire/copy_note.h"
 #include "cluster/wire/copy_read_messages.h"
 #include "cluster/wire/data_messages.h"
 #include "cluster/wire/detour.h"
@@ -231,6 +232,7 @@ inline void add_of_members(std::vector<Sample>& to) {
   add(to, T::reports_reply, ReportsReply{true, Code::stale, "text", false, service_reports()});
   add(to, T::confirmed, Confirmed{9});
   add(to, T::register_refused, RegisterRefused{"too old"});
+  add(to, T::copy_note, CopyNote{65, 66, 7, CopyPhase::prepare, {3, 4, 512, 1024, 4096, "iqn.a"}});
 }
 
 inline void add_of_beacons(std::vector<Sample>& to) {
@@ -246,6 +248,7 @@ inline void add_of_beacons(std::vector<Sample>& to) {
   add(to, T::node_reports_reply,
       NodeReportsReply{false, Code::unreachable, "no leader", true, service_reports()});
   add(to, T::node_refused, RegisterRefused{"twice"});
+  add(to, T::node_copy_note, CopyNote{66, 65, 7, CopyPhase::done});
 }
 
 inline void add_of_management(std::vector<Sample>& to) {
