@@ -166,6 +166,11 @@ endfunction()
 sp_optimise_less(-O1 api audit planning requests system jobs moves status calls service http volumecare stores extract)
 # These wait for the control API, or for the modules below them, most of the time.
 sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan setup drive grant exports offline encryption vcctl replicate dr backup check stats usage compat https csi)
+# These are a quarter of the demo's build, and run mostly when the map changes.
+if(SP_OPTIMISE_CONTROL)
+  sp_optimise_less(-Og state)
+  sp_optimise_less(-O1 map beacon)
+endif()
 
 # g++ stops inlining when a unit has grown by 40 %. These units reach that limit, and then call even the destructor of a vector.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
