@@ -295,7 +295,7 @@ watch() {
   watcher=$here/../cmd/sp-watch.sh
   [ -x "$watcher" ] || watcher=sp-watch
   port=$(sed -nE 's/^minute_series = ".*:([0-9]+)"$/\1/p' "$SP_CONFIG")
-  [ -n "$port" ] || fail "$SP_CONFIG names no minute_series: make the cluster anew"
+  [ -n "$port" ] || fail "$SP_CONFIG names no minute_series: create the cluster again"
   command -v sp-stat >/dev/null || fail "sp-stat is not in PATH: add the folder of the built programs"
   command -v sp-cert >/dev/null || fail "sp-cert is not in PATH: add the folder of the built programs"
   /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null || fail "the mailbox needs a package: apt-get install python3-aiosmtpd"

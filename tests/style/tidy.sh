@@ -159,6 +159,8 @@ only_at() { # pattern, replacement, path patterns
     [[ $file =~ $places ]] || fault "$file:$line: $2"
   done < <(sources 'lib/*' 'cmd/*' | grep -E '\.(h|cc)$' | xargs grep -nE "$1" /dev/null | grep -vE ':[0-9]+: *//')
 }
+only_at '"[^"]*\b(anew|mend(s|ed)?|for good|(stands?|stood) still|(no|for|is|its|has) room)\b[^"]*"' \
+  'a message uses a word that STYLE.md forbids' ^lib/sim/ ^lib/cluster/map/disk_rules.h
 everywhere 'co_await[^;]*(\{[^}]|\[[=a-z&])' 'use SP_AWAIT: g++ 12 destroys temporaries of this expression twice'
 only_at 'co_(await|return)|SP_AWAIT' 'the data path uses callbacks, because a task allocates memory' \
   ^lib/platform/{base/task,io/waits} ^lib/{api,backup,mgmt,sim,tools}/
