@@ -27,6 +27,7 @@ tests_of_module() { # path below lib
 tests_of() { # file
   local name=${1##*/} folder=${1%/*} kind=${1#tests/}
   case $1 in
+    lib/*.md) ;;
     lib/mgmt/web/*) echo cli_generated system_web ;;
     lib/backup/sites/*) echo sim_sites ;;
     lib/tools/csi/*) echo cli_csi system_csi ;;
