@@ -22,10 +22,11 @@ settings() { # name...
 version_in() { "$1/sp-bench" --version | grep -oE '[0-9]+(\.[0-9]+){2}' | sed -n 1p; } # folder
 
 origin() { # command
-  local version processor
+  local version processor commit
   version=$(version_in "$build/bin")
   processor=$(sed -n '/^model name/ { s/[^:]*: //; s/([RTM]*)//g; p; q }' /proc/cpuinfo)
-  paragraph "Command: \`$1\`. Version $version, $(nproc) cores ($processor)," \
+  commit=$(cat "$build/share/sp/build")
+  paragraph "Command: \`$1\`. Version $version ($commit), $(nproc) cores ($processor)," \
     "Linux $(uname -r | cut -d. -f1,2)."
 }
 

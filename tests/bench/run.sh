@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# run.sh [PART...], or make bench PARTS="PART...": prints sections of docs/performance.md, by default
-# all in `parts` below. KEEP=1 stores each section in that page when its part has succeeded.
+# run.sh [PART...], or make bench PARTS="PART...": prints the figures of some of the `parts` below,
+# by default of those that docs/performance.md has. PARTS=all runs all. KEEP=1 stores each section in
+# that page when its part has succeeded.
 #
 # DISK_DIR: the folder for disks in files (default: TMPDIR). The script of each part describes its
 # own variables. The parts in this file take SECONDS_EACH=4, VOLUMES=10000, CLIENTS=1000 and
@@ -36,6 +37,7 @@ parts=( # name, whether it needs root, command, title (none if the command print
   "networks|root|networks|Networks"
   "volumes||volumes|Many volumes, many clients"
   "size||sizes|Size"
+  "scale||control_plane|The control plane at scale"
   "state||state_bench.sh|Copies of the state"
   "members|root|members|Members of a system"
   "csi|root|claims|Kubernetes claims"
@@ -50,7 +52,9 @@ parts=( # name, whether it needs root, command, title (none if the command print
   "floors||floors|Parts by themselves"
 )
 names=${parts[*]%%|*}
-chosen=${*:-${PARTS:-$names}}
+on_page="peers pgbench encryption targets index snapshots media erasure failures size scale backup"
+chosen=${*:-${PARTS:-$on_page}}
+[ "$chosen" != all ] || chosen=$names
 for name in $chosen; do
   [[ " $names " == *" $name "* ]] || { echo "run.sh: '$name' is not one of: $names" >&2 && exit 2; }
 done
@@ -175,6 +179,18 @@ networks() {
 members() {
   printf '| case | median (least to most) |\n|---|---|\n'
   MOVES=30 TURNS=30 ROUNDS=5 members_bench.sh
+}
+
+# The table of sp-sim has fixed columns: 42 letters of name, and 8 of a bound.
+control_plane() {
+  printf '| | 6 nodes | 63 nodes |\n|---|---|---|\n'
+  sp-sim --scale --set phase_ms=500 --set snapshot_rate=250 --set rows=10000 --nodes 6 \
+    --compare nodes=63 |
+    awk '/^(servers|volumes|new volume: ms|map in)|leading beacon, %|longest|taken/ {
+      name = substr($0, 1, 42)
+      sub(/ +$/, "", name)
+      print "| " name " | " $(NF - 1) " | " $NF " |"
+    }'
 }
 
 reactors() { reactors_bench.sh; echo; reactors_bench.sh "$disk_dir"; }
