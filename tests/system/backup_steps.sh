@@ -11,7 +11,6 @@ example() { # page, heading, number of the block: its lines
 }
 follow() { example "$@" | bash -euo pipefail; }
 rows() { "$@" --format=tsv --no-header; }
-same() { [ "$1" = "$2" ] || fail "$3: '$1', not '$2'"; }
 refused() { # exit code, message, command...
   local code=0
   "${@:3}" >said.log 2>&1 || code=$?

@@ -8,7 +8,8 @@ work=$(mktemp -d /dev/shm/sp-bench-test.XXXXXX)
 export SP_CONFIG=$work/cluster/sp.toml
 cluster() { "$root/examples/local-cluster.sh" "$@" --dir "$work/cluster"; }
 trap 'cluster down >/dev/null 2>&1; rm -rf "$work"' EXIT
-fail() { echo "FAILED: $*" >&2; exit 1; }
+# shellcheck source=tests/system/helpers.sh
+. "$root/tests/system/helpers.sh"
 
 cluster up --nodes 3 --disks 1 --size 512M --memory --port-base "${SP_TEST_PORT:-$((20000 + RANDOM % 12000))}" --devices "$work/dev" >/dev/null
 sp-volume create v --size 64M --template demo >/dev/null

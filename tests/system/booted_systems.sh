@@ -1,7 +1,9 @@
 # shellcheck shell=bash
-# Fresh Debian systems, each booted with systemd and ssh in namespaces of its own. To be sourced, as root, with $root and `fail`.
+# Fresh Debian systems, each booted with systemd and ssh in namespaces of its own. To be sourced, as root, with $root.
 # SP_TEST_DEBIAN=FOLDER keeps the fresh system for the next run.
 : "${root:?}"
+# shellcheck source=tests/system/helpers.sh
+. "$root/tests/system/helpers.sh"
 # Mounts end with this process.
 [ -n "${SP_TEST_UNSHARED:-}" ] || SP_TEST_UNSHARED=1 exec unshare --mount "$0" "$@"
 dir=$(mktemp -d "${TMPDIR:-/var/tmp}/sp-install.XXXXXX")
@@ -15,10 +17,10 @@ groups=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/sp-install-$$
 hosts=([1]=alpha beta gamma delta epsilon zeta eta theta) machines=() drives=()
 monitoring_packages=(victoria-metrics prometheus-alertmanager)
 
-step() { echo "== $* ($SECONDS s)"; }
-wait_for() { local end=$((SECONDS + 120)); until eval "$1"; do [ "$SECONDS" -lt "$end" ] || fail "never true: $1"; sleep 0.2; done; }
+wait_for() { wait_seconds "$1" 120 0.2; }
 init_of() { pgrep -P "${machines[$1]}" -x systemd; }
 on() { nsenter --all --root --wd -t "$(init_of "$1")" env -i HOME=/root PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive bash -c "cd && $2" </dev/null; }
+must() { on "$@" >"$dir/said" 2>&1 || fail "$2: $(cat "$dir/said")"; }
 
 remove_systems() {
   # The host that has the volume goes first, and in order: its devices are the kernel's.

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154,SC2034 # what one_cluster.sh sets, and what the tests read
-# care_steps.sh, to be sourced after one_cluster.sh: what the tests of tiers and freeze hooks share.
+# care_steps.sh, to be sourced after one_cluster.sh: what the tests of sp-vcctl share.
 command -v faketime >/dev/null || fail "faketime is missing"
 expect() { # code, command...
   local wanted=$1 code=0
@@ -8,7 +8,6 @@ expect() { # code, command...
   [ "$code" -eq "$wanted" ] || fail "exit code $code, not $wanted: $*: $(cat "$dir/errors")"
 }
 says() { grep -qF -- "$1" "$dir/errors" || fail "it does not say '$1': $(cat "$dir/errors")"; }
-same() { [ "$1" = "$2" ] || fail "$3: '$1', not '$2'"; }
 rows() { "$@" --format=tsv --no-header 2>/dev/null; }
 library=$(faketime now printenv LD_PRELOAD) dying=$build/tests/system/libdie_at_change.so
 export ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0

@@ -4,26 +4,14 @@
 # shellcheck disable=SC1091,SC2154,SC2016 # what one_cluster.sh sets; conditions for wait_for
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
-command -v faketime >/dev/null || fail "faketime is missing"
+. "$(dirname "$0")/care_steps.sh"
 cluster up --nodes 3 --disks 1 --size 1G >/dev/null
 cd "$dir"
-expect() { # code, command...
-  local wanted=$1 code=0
-  shift
-  { "$@" >"$dir/out" 2>"$dir/errors"; } 2>/dev/null || code=$?
-  [ "$code" -eq "$wanted" ] || fail "exit code $code, not $wanted: $*: $(cat "$dir/errors")"
-}
-says() { grep -qF -- "$1" "$dir/errors" || fail "it does not say '$1': $(cat "$dir/errors")"; }
-same() { [ "$1" = "$2" ] || fail "$3: '$1', not '$2'"; }
-rows() { "$@" --format=tsv --no-header 2>/dev/null; }
 points() { rows sp-vcctl status "$1" | wc -l; }
 # The clock stands still, so no slot ends in the middle of a step.
-library=$(faketime now printenv LD_PRELOAD) dying=$build/tests/system/libdie_at_change.so
-export ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0
 clock_at() { # hours from the first of June 2030
   clock=(env TZ=UTC "LD_PRELOAD=$library" FAKETIME_DONT_FAKE_MONOTONIC=1 "FAKETIME=$(date -u -d "@$((1906502400 + $1 * 3600))" '+%F %T')")
 }
-at() { clock_at "$1" && shift && "${clock[@]}" sp-vcctl "$@"; }
 policies() { printf '[volumecare]\nid_tag = uuid\npace = 1000\n[policy:p]\nevery = 1h\n%b\n[template:*]\npolicy = no\n' "$1"; }
 
 # --- the page ---

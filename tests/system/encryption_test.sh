@@ -8,11 +8,6 @@ cd "$dir"
 load=''
 leave() { [ -z "$load" ] || kill "$load" 2>/dev/null; }
 
-refused() { # exit code, part of the message, command...
-  local code=0
-  "${@:3}" >said 2>&1 || code=$?
-  if [ "$code" -ne "$1" ] || ! grep -qF -- "$2" said; then fail "${*:3}: exit code $code: $(cat said)"; fi
-}
 state_of() { sp-encrypt status --json | jq -r --argjson id "$1" '.[] | select(.id == $id) | .state'; }
 finds() { grep -q "$1" <<<"$(sp-status --json || true)"; }
 drives_with() { { grep -alF "$1" cluster/disks/* || true; } | wc -l; }

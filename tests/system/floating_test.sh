@@ -14,8 +14,9 @@ export SP_CONFIG=$dir/cluster/sp.toml
 . "$root/tests/system/network.sh"
 floating=10.99.0.100
 
-fail() { echo "floating_test: $*" >&2; exit 1; }
-wait_for() { local end=$((SECONDS + 90)); until eval "$1"; do [ "$SECONDS" -lt "$end" ] || fail "never true: $1"; sleep 0.1; done; }
+# shellcheck source=tests/system/helpers.sh
+. "$root/tests/system/helpers.sh"
+wait_for() { wait_seconds "$1" 90 0.1; }
 cleanup() {
   status=$?
   set +e

@@ -20,12 +20,6 @@ leave() {
 }
 column() { sp-host list --json | jq -r --arg name "$1" '.[] | select(.name == "hv1") | .[$name]'; }
 is_enrolled() { [ "$(column state) $(column key)" = "up enrolled" ]; }
-refused() { # exit code, words of the message, command...
-  local code=0
-  "${@:3}" >"$dir/refused.log" 2>&1 || code=$?
-  [ "$code" -eq "$1" ] || fail "${*:3}: exit code $code"
-  grep -qF -- "$2" "$dir/refused.log" || fail "${*:3}: does not say '$2'"
-}
 write_more() {
   head -c 1M /dev/urandom | tee -a "$dir/expected" | timeout 60 dd of="$dir/mnt/file" oflag=append conv=notrunc,fsync status=none || fail "no write $1"
 }

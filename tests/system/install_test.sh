@@ -6,7 +6,6 @@
 # install_users.sh has the steps about service users, hardening and sites. SP_TEST_OLD_PACKAGE=FILE adds an upgrade from that package of 0.1.0.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
-fail() { echo "install_test: $*" >&2; exit 1; }
 "$root/packaging/deps.sh" mmdebstrap systemd-container lintian
 # shellcheck source=tests/system/booted_systems.sh
 . "$root/tests/system/booted_systems.sh"

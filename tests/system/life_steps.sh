@@ -3,7 +3,6 @@
 # shellcheck disable=SC2016,SC2154 # `on` expands its words; what booted_systems.sh sets
 admin=1 # the system on which sp-setup runs
 
-must() { on "$@" >"$dir/said" 2>&1 || fail "$2: $(cat "$dir/said")"; }
 refused() { # exit code, part of the message, command
   must "$admin" "$3; [ \$? -eq $1 ]"
   grep -qF -- "$2" "$dir/said" || fail "$3: $(cat "$dir/said")"

@@ -18,15 +18,10 @@ port=${SP_TEST_PORT:-$((20000 + RANDOM % 12000))}
 members=0
 declare -A block_pids=()
 
-fail() { echo "$(basename "$0" .sh): $*" >&2; exit 1; }
-wait_for() { for _ in $(seq 1200); do if eval "$1" >/dev/null 2>&1; then return 0; fi; sleep 0.1; done; fail "never true: $1"; }
-same() { [ "$1" = "$2" ] || fail "line ${BASH_LINENO[0]}: '$1' is not '$2'"; }
+# shellcheck source=tests/system/helpers.sh
+. "$root/tests/system/helpers.sh"
+wait_for() { wait_looks "$1" 1200 0.1 quietly; }
 column() { "${@:2}" --format=tsv --no-header | cut -f"$1" | xargs; }
-refused() { # exit code, words of the message, command...
-  local code=0 said
-  said=$("${@:3}" 2>&1) || code=$?
-  [[ $code = "$1" && $said == *"$2"* ]] || fail "${*:3}: exit code $code: $said"
-}
 name_of() { if [ "$1" -eq 0 ]; then echo demo; else echo "m$1"; fi; }
 cluster() { "$root/examples/local-cluster.sh" "${@:2}" --dir "$dir/$1" --port-base $((port + 100 * $1)) --devices "$dir/dev$1"; }
 at() { SP_CONFIG=$dir/$1/sp.toml SP_NODE=1 "${@:2}"; }

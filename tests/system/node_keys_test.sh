@@ -10,12 +10,6 @@ set -euo pipefail
 key_column() { sp-node keys --format=tsv --no-header | cut -f"$1" | paste -sd' '; }
 all_enrolled() { [ "$(key_column 3)" = "enrolled enrolled enrolled enrolled" ]; }
 is_down() { sp-node list --json | jq -e --argjson node "$1" 'any(.[]; .id == $node and .status == "down")' >/dev/null; }
-refused() { # exit code, words of the message, command...
-  local code=0
-  "${@:3}" >"$dir/refused.log" 2>&1 || code=$?
-  [ "$code" -eq "$1" ] || fail "${*:3}: exit code $code"
-  grep -qF "$2" "$dir/refused.log" || fail "${*:3}: does not say '$2'"
-}
 
 # Both ends of the TCP connections between node 3 and other nodes: program, network, inode. Other tests use the same addresses.
 sockets_of_node_3() {

@@ -4,7 +4,8 @@
 # Below SYSROOT are glibc 2.34 and a libgcc_s.so.1 that runs on it. Without an OpenSSL there, that of this host is used.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
-fail() { echo "old_glibc_test: $*" >&2; exit 1; }
+# shellcheck source=tests/system/helpers.sh
+. "$root/tests/system/helpers.sh"
 [ -n "${SYSROOT:-}" ] || { echo "set SYSROOT to a folder with glibc 2.34: see docs/platforms.md"; exit 77; }
 "$root/packaging/deps.sh" --for rpm
 dir=$(realpath "$(mktemp -d "${TMPDIR:-/var/tmp}/sp-glibc.XXXXXX")")

@@ -9,8 +9,9 @@ dir=$(mktemp -d "${TMPDIR:-/tmp}/sp-${name%_test}.XXXXXX")
 export SP_CONFIG=$dir/cluster/sp.toml SP_NODE=1
 port=${SP_TEST_PORT:-$((20000 + RANDOM % 12000))}
 cluster() { "$root/examples/local-cluster.sh" "$@" --dir "$dir/cluster" --port-base "$port" --devices "$dir/dev"; }
-fail() { echo "$name: $*" >&2; exit 1; }
-wait_for() { for _ in $(seq "${looks:-600}"); do if eval "$1"; then return 0; fi; sleep 0.05; done; fail "never true: $1"; }
+# shellcheck source=tests/system/helpers.sh
+. "$root/tests/system/helpers.sh"
+wait_for() { wait_looks "$1" "${looks:-600}" 0.05; }
 leave() { :; }
 
 cleanup() {

@@ -7,7 +7,8 @@ cache=$(cd "$root" && realpath -m "${BUILD:-build}")/soak
 dir=$(mktemp -d "${TMPDIR:-/tmp}/sp-openstack.XXXXXX")
 nova=''
 trap '[ -z "$nova" ] || kill $nova; rm -rf "$dir"' EXIT
-fail() { echo "openstack_clients_test: $*" >&2; exit 1; }
+# shellcheck source=tests/system/helpers.sh
+. "$root/tests/system/helpers.sh"
 [ $# -gt 0 ] || set -- bookworm trixie
 
 unpack_client() { # suite, folder

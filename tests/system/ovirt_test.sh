@@ -10,7 +10,6 @@ unset SP_API_HTTP_HOST SP_API_HTTP_PORT SP_AUTH_TOKEN
 drivers=${DRIVERS:-$root/tests/system/ovirt_requests.sh} proxy=''
 leave() { exec 7<&-; [ -z "$proxy" ] || kill "$proxy"; }
 
-same() { [ "$1" = "$2" ] || fail "'$1' is not '$2'"; }
 on() { SP_STORPOOL_CONF=$dir/host$1/storpool.conf "$drivers" "${@:2}" 7<&-; }
 engine() { on 1 "$@"; }
 device() { echo "$dir/dev$([ "$1" = 1 ] || echo "-node$1")/os--volume-$2"; } # host, id

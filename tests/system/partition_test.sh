@@ -19,8 +19,9 @@ dir=$(mktemp -d "${TMPDIR:-/tmp}/sp-partition.XXXXXX")
 export SP_CONFIG=$dir/cluster/sp.toml SP_NODE=4
 . "$root/tests/system/network.sh"
 clients=()
-fail() { echo "partition_test: $*" >&2; exit 1; }
-wait_for() { for _ in $(seq 1200); do if eval "$1"; then return 0; fi; sleep 0.1; done; fail "never true: $1"; }
+# shellcheck source=tests/system/helpers.sh
+. "$root/tests/system/helpers.sh"
+wait_for() { wait_looks "$1" 1200 0.1; }
 
 cleanup() {
   status=$?

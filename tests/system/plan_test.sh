@@ -8,7 +8,8 @@ work=$(mktemp -d /dev/shm/sp-plan-test.XXXXXX)
 export SP_CONFIG=$work/cluster/sp.toml
 cluster() { "$root/examples/local-cluster.sh" "$@" --dir "$work/cluster"; }
 trap 'cluster down >/dev/null 2>&1; rm -rf "$work"' EXIT
-fail() { echo "FAILED: $*" >&2; exit 1; }
+# shellcheck source=tests/system/helpers.sh
+. "$root/tests/system/helpers.sh"
 same() { [ "$2" = "$3" ] || fail "$1: '$2', expected '$3'"; }
 planned() { sp-plan "${@:2}" --json | jq -r "$1"; }
 

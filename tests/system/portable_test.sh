@@ -7,7 +7,6 @@
 #   SP_TEST_SYSTEMS=FOLDER       keeps the fresh systems for the next run
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
-fail() { echo "portable_test: $*" >&2; exit 1; }
 "$root/packaging/portable/check-host.sh" || exit 77
 "$root/packaging/deps.sh" --for rpm mmdebstrap systemd-container lintian rpmlint
 # shellcheck source=tests/system/booted_systems.sh

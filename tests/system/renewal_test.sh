@@ -5,7 +5,6 @@
 # shellcheck disable=SC2016,SC2154 # `on` expands its words; what booted_systems.sh sets
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
-fail() { echo "renewal_test: $*" >&2; exit 1; }
 "$root/packaging/deps.sh" mmdebstrap systemd-container
 # shellcheck source=tests/system/booted_systems.sh
 . "$root/tests/system/booted_systems.sh"

@@ -5,13 +5,11 @@
 # shellcheck disable=SC2016,SC2034,SC2154 # `on` expands its words; what booted_systems.sh has
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
-fail() { echo "setup_journals_test: $*" >&2 && exit 1; }
 "$root/packaging/deps.sh" mmdebstrap systemd-container
 # shellcheck source=tests/system/booted_systems.sh
 . "$root/tests/system/booted_systems.sh"
 drive_size=512M
 
-must() { on "$@" >"$dir/said" 2>&1 || fail "$2: $(cat "$dir/said")"; }
 journals_are() { # how many
   must 1 'sp-status --wait healthy --timeout 2m && ! sp-status | grep JOURNAL'
   must 1 "sp-disk list --json | grep -o '\"journal\": *\"/' | wc -l | grep -x $1"

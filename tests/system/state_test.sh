@@ -35,12 +35,6 @@ same() { # all that there was is there
     cmp "$dir/out" "$dir/$name.img" || fail "$1: $name has another content"
   done
 }
-refused() { # exit code, part of the message, command...
-  local wanted=$1 part=$2 code=0
-  shift 2
-  "$@" >"$dir/refused.log" 2>&1 || code=$?
-  [ "$code" -eq "$wanted" ] && grep -qF -- "$part" "$dir/refused.log" || fail "'$*' ended with $code: $(cat "$dir/refused.log")"
-}
 
 cluster up --nodes 3 --disks 1 --size 256M >/dev/null
 head -c 8M /dev/urandom >"$dir/raw@monday.img"

@@ -14,16 +14,11 @@ a() { SP_CONFIG=$dir/a/sp.toml "$@"; }
 b() { SP_CONFIG=$dir/b/sp.toml "$@"; }
 c() { SP_CONFIG=$dir/c/sp.toml "$@"; }
 as() { SP_TOKEN_FILE=$dir/$1 a "${@:2}"; }
-fail() { echo "system_test: $*" >&2; exit 1; }
-wait_for() { for _ in $(seq 200); do if eval "$1" >/dev/null 2>&1; then return 0; fi; sleep 0.1; done; fail "never true: $1"; }
-refused() { # EXIT-CODE TEXT COMMAND...
-  local code=0 said
-  said=$("${@:3}" 2>&1) || code=$?
-  [[ $code = "$1" && $said == *"$2"* ]] || fail "${*:3}: exit code $code: $said"
-}
+# shellcheck source=tests/system/helpers.sh
+. "$root/tests/system/helpers.sh"
+wait_for() { wait_looks "$1" 200 0.1 quietly; }
 column() { "${@:2}" --format=tsv --no-header | cut -f"$1" | xargs; }
 members() { column 1,2 "$1" sp-system list; }
-same() { [ "$1" = "$2" ] || fail "line ${BASH_LINENO[0]}: '$1' is not '$2'"; }
 # Like the commands, it repeats a call while its own cluster cannot answer.
 api() {
   local answer

@@ -10,8 +10,9 @@ export PATH=$build/bin:$PATH SP_CONFIG=$dir/cluster/sp.toml SP_NODE=1 SP_HOME_AF
 # shellcheck source=tests/system/network.sh
 . "$root/tests/system/network.sh"
 
-fail() { echo "$name: $*" >&2; exit 1; }
-wait_for() { local end=$((SECONDS + 90)); until eval "$1"; do [ "$SECONDS" -lt "$end" ] || fail "never true: $1"; sleep 0.1; done; }
+# shellcheck source=tests/system/helpers.sh
+. "$root/tests/system/helpers.sh"
+wait_for() { wait_seconds "$1" 90 0.1; }
 leave() { :; }
 cleanup() {
   status=$?

@@ -14,7 +14,6 @@ groups=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/sp-units-$$
 machines=() units=(sp-nvmf@1 sp-iscsi@1 sp-nfs)
 export SP_CONFIG=$dir/sp/sp.toml
 
-step() { echo "== $* ($SECONDS s)"; }
 init_of() { pgrep -P "${machines[$1]}" -x systemd; }
 on() { nsenter --all --root --wd -t "$(init_of "$1")" env -i PATH=/usr/sbin:/usr/bin bash -c "$2" </dev/null; }
 leave() {

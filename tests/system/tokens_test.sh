@@ -6,11 +6,6 @@ set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
 leave() { touch "$dir/stop"; }
 as() { SP_TOKEN_FILE=$dir/$1 "${@:2}"; }
-refused() { # EXIT-CODE TEXT COMMAND...
-  local code=0 said
-  said=$("${@:3}" 2>&1) || code=$?
-  [[ $code = "$1" && $said == *"$2"* ]] || fail "${*:3}: exit code $code: $said"
-}
 names() { "$@" --format=tsv --no-header | cut -f1 | xargs; }
 
 cluster up --nodes 3 --disks 1 --size 256M >/dev/null

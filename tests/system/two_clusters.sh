@@ -14,7 +14,8 @@ cluster() { # here|there, arguments
   SP_CONFIG='' "$root/examples/local-cluster.sh" "$@" --dir "$dir/$which" --port-base "$base" --devices "$dir/dev-$which"
 }
 there() { SP_CONFIG=$dir/there/sp.toml "$@"; }
-fail() { echo "$(basename "$0" .sh): $*" >&2; exit 1; }
+# shellcheck source=tests/system/helpers.sh
+. "$root/tests/system/helpers.sh"
 # Fails unless the exit code is as told; its errors are in $dir/errors.
 expect() { # code, command...
   local wanted=$1 code=0

@@ -5,7 +5,6 @@
 . "$(dirname "${BASH_SOURCE[0]}")/two_clusters.sh"
 
 rows() { "$@" --format=tsv --no-header; }
-same() { [ "$1" = "$2" ] || fail "$3: '$1', not '$2'"; }
 says() { grep -qF -- "$1" "$dir/errors" || fail "it does not say '$1': $(cat "$dir/errors")"; }
 id_of() { SP_CONFIG=$dir/$1/sp.toml sp-replicate key --json | jq -r .id; }
 
