@@ -3,6 +3,7 @@
 #
 #   local-cluster.sh up     [--nodes N] [--disks M] [--size S] [--port-base P] [--devices D] [--witness] [--others N] [--clear-data]
 #                          [--memory] [--targets] [--shares] [--stat] [--direct-writes] [--spin US] [--encrypt] [--networks N] [--netns P] [--dir D]
+#                          [--no-devices]
 #   local-cluster.sh watch  [--dir D]
 #   local-cluster.sh check-devices
 #   local-cluster.sh status | down | kill NODE|all | stop NODE|all | start NODE|all | flip VOLUME | break DISK   [--only SERVICE] [--netns P] [--dir D]
@@ -20,6 +21,7 @@
 # --networks  each node has 1 to 4 addresses: 127.0.0.N, 127.0.1.N and so on: sp-networks(7)
 # --clear-data  volume data is not encrypted between the services: sp-node-keys(7)
 # --devices folder of the block devices of node 1 (/dev/storpool); those of node N are in FOLDER-nodeN
+# --no-devices  the cluster never runs a block device service
 # --netns  node N runs in the network namespace P + N, at 10.99.0.N (10.99.1.N...), and has no block device service; the caller has made them, and is in one
 # watch    starts sp-stat, both series and the alarms, on loopback: sp-monitoring(7). Mail lands in D/mail/new, a file each
 # stop     ends the processes of a node in order, with SIGTERM
@@ -33,7 +35,7 @@
 set -euo pipefail
 
 dir=${SP_CLUSTER_DIR:-${TMPDIR:-/tmp}/sp-local-cluster}
-clear_data='' encrypt='' spin=0
+clear_data='' encrypt='' spin=0 no_devices=''
 nodes=3 networks=1 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' with_shares='' with_stat='' direct_writes='' only='' netns=''
 
 usage() { sed -n 's/^# \{0,1\}//; 2,/^$/p' "$0" >&2; exit 2; }
@@ -60,6 +62,7 @@ while [ $# -gt 0 ]; do
     --netns) netns=${2:?}; shift ;;
     --port-base) port_base=${2:?}; shift ;;
     --devices) devices=${2:?}; shift ;;
+    --no-devices) no_devices=1 ;;
     --witness) witness=1 ;;
     --clear-data) clear_data=1 ;;
     --others) others=${2:?}; shift ;;
@@ -118,7 +121,7 @@ why_no_devices() {
     echo "there is no ublk, no NBD, and no FUSE with loop devices"
   fi
 }
-has_devices() { [ -z "$netns" ] && [ -z "$(why_no_devices)" ]; }
+has_devices() { [ -z "$netns" ] && [ ! -e "$dir/no-devices" ] && [ -z "$(why_no_devices)" ]; }
 
 # Fails when a service that was started has ended.
 all_run() {
@@ -218,6 +221,7 @@ write_config() {
   local node disk votes=$((nodes + ${witness:-0})) prefix=127.0
   [ -z "$netns" ] || prefix=10.99
   mkdir -p "$dir/disks" "$run" "$log"
+  [ -z "$no_devices" ] || touch "$dir/no-devices"
   (umask 077 && od -An -N32 -tx1 /dev/urandom | tr -d ' \n' >"$dir/key" && od -An -N16 -tx1 /dev/urandom | tr -d ' \n' >"$dir/token")
   {
     printf '[cluster]\nname = "demo"\nid = "%s"\nkey_file = "%s/key"\n' "$(od -An -N8 -tx1 /dev/urandom | tr -d ' \n')" "$dir"
