@@ -82,7 +82,7 @@ release-csi: deps-csi release
 demo: deps-demo configure
 	@echo "building what the demo runs into $(BUILD)/ ..."
 	$(Q)$(COMPILE) $(BUILD) demo_programs
-	$(Q)BUILD=$(BUILD) examples/demo.sh
+	$(Q)BUILD=$(BUILD) cmd/sp-demo.sh
 
 test: deps-test configure
 	@echo "building the quick tests into $(BUILD)/ ..."

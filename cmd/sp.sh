@@ -11,6 +11,7 @@ real=$(dirname "$(readlink -f "$0")")
 commands_by_task() {
   cat <<'END'
 First steps:
+  demo        Run a temporary cluster on this computer, and survive failures.
   find        Find the command for a task, also by the words of Ceph, ZFS or LVM.
 
 Volumes and snapshots:

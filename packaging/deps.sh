@@ -24,7 +24,7 @@ build=(g++ "${tools[@]}" "${libraries[@]}")
 # What debian13.sh and cross-arm64.sh need on this machine.
 debian13=(mmdebstrap debian-archive-keyring mount util-linux)
 cross_arm64=(mmdebstrap debian-archive-keyring g++-aarch64-linux-gnu qemu-user protobuf-compiler "${tools[@]}")
-demo=(e2fsprogs mount util-linux mandoc libnbd-bin)
+demo=(e2fsprogs mount util-linux mandoc)
 # examples/local-cluster.sh watch
 watch=(victoria-metrics prometheus-alertmanager python3-aiosmtpd libjs-dygraphs jq curl)
 deb=(dpkg-dev "${backup[@]}" "${csi[@]}")
@@ -37,7 +37,7 @@ tidy=(
 )
 test=(
   doctest-dev git bats bats-assert bats-support bats-file jq curl procps fdisk acl confget shellcheck zstd iproute2 systemd openssh-client
-  "${demo[@]}" "${deb[@]}"
+  libnbd-bin "${demo[@]}" "${deb[@]}"
 )
 test_all=(
   libxml2-utils

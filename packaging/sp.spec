@@ -23,8 +23,8 @@ Requires: coreutils, diffutils, findutils, gawk, grep, gzip, hostname, sed, tar,
 Requires(post): systemd, coreutils, gawk, grep, sed
 Requires(preun): systemd, coreutils, sed
 Requires(postun): systemd, coreutils
-Recommends: systemd-udev, kmod, openssh-clients, openssh-server, /usr/bin/curl, jq, smartmontools
-Suggests: rclone >= 1.56, keepalived, frr, nfs-ganesha, nfs-ganesha-vfs, xfsprogs, e2fsprogs, qemu-img, libxml2, bash-completion, sp-compat
+Recommends: systemd-udev, kmod, openssh-clients, openssh-server, /usr/bin/curl, jq, smartmontools, e2fsprogs
+Suggests: rclone >= 1.56, keepalived, frr, nfs-ganesha, nfs-ganesha-vfs, xfsprogs, qemu-img, libxml2, bash-completion, sp-compat
 
 %description
 %include %{_sourcedir}/sp.description

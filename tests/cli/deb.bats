@@ -9,7 +9,7 @@ setup() { cd "$BATS_FILE_TMPDIR" || return; }
 package_of() { if [[ ${1##*/} == sp-csi* ]]; then echo sp-csi; else echo sp; fi; }
 
 @test "each program runs from its package, and has its page and its completion there" {
-  for command in $(commands) sp sp-setup sp-watch; do [ -x "$(package_of "$command")/usr/sbin/$command" ] || fail "$command is not in its package"; done
+  for command in $(commands) sp sp-demo sp-setup sp-watch; do [ -x "$(package_of "$command")/usr/sbin/$command" ] || fail "$command is not in its package"; done
   for program in sp/usr/sbin/* sp-{compat,csi}/usr/sbin/*; do
     # Once they are installed, the programs of the other packages are beside the library too.
     if [[ $program == sp/* ]]; then "$program" --version; else LD_LIBRARY_PATH=sp/usr/lib/sp "$program" --version; fi
@@ -71,7 +71,28 @@ package_of() { if [[ ${1##*/} == sp-csi* ]]; then echo sp-csi; else echo sp; fi;
   assert_equal "$(help_options sp/usr/sbin/sp-setup | cut -d= -f1 | xargs)" "$(cut -d\' -sf2 "$SP_SOURCE/completions/sp-setup.bash")"
 }
 
+@test "sp demo has its helper outside the documents, and its options in its page and completion" {
+  [ -x sp/usr/share/sp/local-cluster.sh ]
+  for option in $(help_options sp/usr/sbin/sp-demo | cut -d= -f1); do
+    grep -qE "^\.It Fl (h , Fl )?${option#-}( |$)" "$SP_SOURCE/man/sp-demo.8" || fail "no $option"
+  done
+  assert_equal "$(help_options sp/usr/sbin/sp-demo | cut -d= -f1 | xargs)" \
+    "$(cut -d\' -sf2 "$SP_SOURCE/completions/sp-demo.bash")"
+}
+
+@test "sp demo refuses a wrong line, and removes no folder but its own" {
+  for line in --kep now --remove "--keep --remove x"; do
+    # shellcheck disable=SC2086
+    run sp/usr/sbin/sp demo $line
+    assert_failure 2
+  done
+  mkdir "$BATS_TEST_TMPDIR/sp-demo.backup"
+  run sp/usr/sbin/sp demo --remove "$BATS_TEST_TMPDIR/sp-demo.backup"
+  assert_failure 3
+  [ -d "$BATS_TEST_TMPDIR/sp-demo.backup" ]
+}
+
 @test "make demo builds the programs that its scripts name, and no others" {
-  named=$(cat "$SP_SOURCE"/examples/{demo,local-cluster}.sh | grep -oE 'sp-[a-z-]+' | grep -xFf <(commands) | sort -u | xargs)
+  named=$(cat "$SP_SOURCE"/{cmd/sp-demo,examples/local-cluster}.sh | grep -oE 'sp-[a-z-]+' | grep -xFf <(commands) | sort -u | xargs)
   assert_equal "$(sed -nE 's/.*demo_programs DEPENDS (.*)\)/\1/p' "$SP_SOURCE/cmd/CMakeLists.txt" | xargs -n 1 | sort | xargs)" "$named"
 }
