@@ -255,6 +255,60 @@ part_readers_of_mounted_source() {
   done
 }
 
+copy_of_mounted() { # name, file system, more members of the attachments to the workers 1 and 2
+  create "$1-source" 300 "$2"
+  use "$1-source" 1
+  put "$mounts/$1-source1/file"
+  create "$1" 300 "$2" MULTI_NODE_READER_ONLY "source: {volume: {id: 'k8s-$1-source'}}"
+  release "$1-source" 1
+  for worker in 1 2; do attach "$1" $worker "${3:-}"; done
+}
+reads_file() { # name, worker
+  wait_for "stage $1 $2"
+  publish "$1" "$2"
+  cmp "$dir/data" "$mounts/$1$2/file"
+  [ ! -w "$mounts/$1$2/file" ] || fail "a reader can write"
+}
+rights_of() {
+  sp-attach --list --json |
+    jq -r "map(select(.volume == \"k8s-$1\") | \"\(.client)\(.rights)\") | sort | join(\" \")"
+}
+
+part_first_reader_leaves_before_replay() {
+  local how=once looks=100 type
+  for type in ext4 xfs; do
+    copy_of_mounted left-$type $type
+    refused INTERNAL 'cannot replay' stage left-$type 2
+    how=twice detach left-$type 1
+    reads_file left-$type 2
+    # A reader that has mounted keeps its device, also while its sp-block is down.
+    attach left-$type 1
+    reads_file left-$type 1
+    [ $type = ext4 ] || cluster kill 1 --only block >/dev/null
+    release left-$type 2
+    same "$(rights_of left-$type)" 1ro "the attachments"
+    [ $type = ext4 ] || cluster start 1 >/dev/null
+    dd if="$mounts/left-${type}1/file" iflag=direct bs=64k status=none | cmp "$dir/data"
+    release left-$type 1
+  done
+  sp-attach k8s-left-xfs --client 3 --read-only >/dev/null
+  attach left-xfs 1
+  detach left-xfs 1
+  same "$(rights_of left-xfs)" 3ro "the attachment of an administrator"
+  create raw 300 block MULTI_NODE_READER_ONLY "source: {volume: {id: 'k8s-left-xfs'}}"
+  for worker in 1 2; do attach raw $worker; done
+  detach raw 1
+  same "$(rights_of raw)" 2ro "the attachments of a raw device"
+  detach raw 2
+}
+
+part_readonly_copy_is_replayed() {
+  local how=once looks=100
+  copy_of_mounted flagged ext4 'readonly: true'
+  for worker in 1 2; do reads_file flagged $worker; done
+  for worker in 1 2; do release flagged $worker; done
+}
+
 part_empty_clone_is_not_read() {
   local how=once
   create unused 16384 ext4

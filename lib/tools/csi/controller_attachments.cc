@@ -1,5 +1,8 @@
 // The calls that attach volumes to workers, and fence workers.
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <set>
 
 #include "api/calls/attachments.h"
 #include "api/calls/volumes.h"
@@ -15,6 +18,7 @@ namespace sp::csi {
 namespace {
 
 constexpr uint64_t attach_timeout_s = 30, worker_number_max = 4095;
+constexpr size_t noted_readers_max = limits::name_bytes_max / sizeof "4095";  // fit into a tag
 
 struct AttachmentWithRights : api::ListedAttachment {
   std::string rights{};
@@ -23,6 +27,7 @@ struct AttachmentWithRights : api::ListedAttachment {
     v("rights", rights);
   }
 };
+using Attachments = std::vector<AttachmentWithRights>;
 
 Result<ClientId> client_of(const std::string& node) {
   SP_CHECK(require(node, "node id"));
@@ -32,7 +37,7 @@ Result<ClientId> client_of(const std::string& node) {
 }
 
 bool has_other_rights(Cluster& cluster, const std::string& id, ClientId client, bool read_only) {
-  const auto all = cluster.get<std::vector<AttachmentWithRights>>("SpAttachmentsList");
+  const auto all = cluster.get<Attachments>("SpAttachmentsList");
   return all.ok() && std::ranges::any_of(*all, [&](const AttachmentWithRights& row) {
            return row.volume == id && row.client == client && (row.rights == "ro") != read_only;
          });
@@ -59,22 +64,56 @@ bool is_copy(const pb::Attach& request) {
   return request.volume_context().contains(context_key::copied);
 }
 
+// Release 0.3.0 has marked a copy only by its tag.
+bool may_need_replay(const pb::Attach& request, const Row& volume) {
+  return is_for_reading(request.capability()) && request.capability().has_mount() &&
+         (is_copy(request) || volume.tags.contains(tag::source));
+}
+
+Result<Attachments> attachments_of(Cluster& cluster, const std::string& id) {
+  SP_TRY(auto rows, cluster.get<Attachments>("SpAttachmentsList"));
+  std::erase_if(rows, [&id](const AttachmentWithRights& row) { return row.volume != id; });
+  return rows;
+}
+
+bool is_noted_reader(const Row& volume, ClientId client) {
+  const std::string readers = '.' + value_or_empty(volume.tags, tag::readers) + '.';
+  return readers.find(fmt::format(".{}.", client)) != std::string::npos;
+}
+
+// The request to detach does not say how the other clients use the volume.
+Status note_readers(Cluster& cluster, const Row& volume, const std::set<ClientId>& readers) {
+  const std::string value = fmt::format("{}", fmt::join(readers, "."));
+  if (value != value_or_empty(volume.tags, tag::readers))
+    SP_CHECK(
+        cluster.change(api::VolumeUpdate{.volume = volume.name, .tags = {{tag::readers, value}}}));
+  return {};
+}
+
 // The copy of a mounted file system has a journal to replay, which a read-only mount does if its
 // device is writable. So one reader gets such a device. The cluster refuses a second writer. The
 // kernels of the other readers refuse to mount until the journal is clean, and kubelet tries again.
-Status attach_with_rights(Cluster& cluster, const pb::Attach& request, ClientId client) {
-  const bool is_reader = is_for_reading(request.capability());
-  if (is_reader && !request.readonly() && request.capability().has_mount() && is_copy(request)) {
-    SP_TRY(const auto all, cluster.get<std::vector<AttachmentWithRights>>("SpAttachmentsList"));
-    const bool reads_already = std::ranges::any_of(all, [&](const AttachmentWithRights& row) {
-      return row.volume == request.id() && row.client == client && row.rights == "ro";
-    });
-    if (!reads_already) {
-      Status status = attach_to(cluster, request, client, false);
-      if (status.ok() || status.error().code() != Code::refused) return status;
-    }
+Status attach_with_rights(Cluster& cluster, const pb::Attach& request, const Row& volume,
+                          ClientId client) {
+  if (!may_need_replay(request, volume)) {
+    SP_CHECK(note_readers(cluster, volume, {}));
+    return attach_to(cluster, request, client,
+                     is_for_reading(request.capability()) || request.readonly());
   }
-  return attach_to(cluster, request, client, is_reader || request.readonly());
+  SP_TRY(const Attachments rows, attachments_of(cluster, request.id()));
+  std::set<ClientId> readers{client};
+  bool reads_already = false;
+  for (const AttachmentWithRights& row : rows) {
+    if (readers.size() < noted_readers_max && is_noted_reader(volume, row.client))
+      readers.insert(row.client);
+    reads_already |= row.client == client && row.rights == "ro";
+  }
+  SP_CHECK(note_readers(cluster, volume, readers));
+  if (!reads_already) {
+    Status status = attach_to(cluster, request, client, false);
+    if (status.ok() || status.error().code() != Code::refused) return status;
+  }
+  return attach_to(cluster, request, client, true);
 }
 
 // True only if the servers have just counted no data in the volume and in its snapshots. The data
@@ -138,7 +177,7 @@ Result<pb::Attached> attach_volume(Cluster& cluster, const pb::Attach& request) 
            cluster.shares->serve(before, request.capability().mount().fs_type()));
     return answer;
   }
-  SP_CHECK(attach_with_rights(cluster, request, client));
+  SP_CHECK(attach_with_rights(cluster, request, before, client));
 
   // From here on, nobody can revert or replace the volume.
   SP_TRY(const Row row, cluster.volume(request.id()));
@@ -147,6 +186,35 @@ Result<pb::Attached> attach_volume(Cluster& cluster, const pb::Attach& request) 
   if (request.capability().has_mount() && is_blank(cluster, request, row))
     context[context_key::empty_bytes] = std::to_string(row.size_bytes);
   return answer;
+}
+
+Status reassign(Cluster& cluster, const api::ReassignItem& item,
+                Cluster::Rules rules = Cluster::Rules::careful) {
+  SP_CHECK(cluster.change(api::VolumesReassignWait{std::vector{item}, 0}, rules));
+  return {};
+}
+
+// The reader with the writable device may have left before it replayed the journal. Then another
+// reader needs such a device. A reader that has the device open has mounted it, so the journal is
+// clean. Only under the drivers' rules can a worker decline a detach. Only the careful rules never
+// fence an open device, and never add a second writer.
+Status pass_on_replay(Cluster& cluster, const std::string& id) {
+  SP_TRY(const Row volume, cluster.volume(id));
+  if (!volume.tags.contains(tag::readers)) return {};
+  SP_TRY(const Attachments rows, attachments_of(cluster, id));
+  if (std::ranges::count(rows, "rw", &AttachmentWithRights::rights) > 0) return {};
+  const std::string mode = "export";
+  for (const AttachmentWithRights& row : rows) {
+    if (!is_noted_reader(volume, row.client) || row.state == "detaching") continue;
+    const Status left =
+        reassign(cluster, {.volume = id, .detach = {row.client}}, Cluster::Rules::drivers);
+    if (!left.ok() && left.error().reason() == Reason::in_use) return {};
+    if (left.ok() && reassign(cluster, {.volume = id, .rw = {row.client}, .mc_mode = mode}).ok())
+      return {};
+    // Its sp-block may be down. This takes the detach back.
+    SP_CHECK(reassign(cluster, {.volume = id, .ro = {row.client}, .mc_mode = mode}));
+  }
+  return {};
 }
 
 // Kubernetes asks for this when the worker has unmounted the volume, or has been given up. A dead
@@ -160,8 +228,8 @@ Status fence(Cluster& cluster, const pb::Detach& request) {
     item.detach = {client};
   }
   SP_TRY(const auto hold, cluster.busy.hold(request.id()));
-  SP_CHECK(cluster.change(api::VolumesReassignWait{std::vector{item}, 0}));
-  return {};
+  SP_CHECK(reassign(cluster, item));
+  return pass_on_replay(cluster, request.id());
 }
 
 Result<pb::Empty> detach_volume(Cluster& cluster, const pb::Detach& request) {
