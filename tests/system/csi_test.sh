@@ -309,6 +309,14 @@ part_readonly_copy_is_replayed() {
   for worker in 1 2; do release flagged $worker; done
 }
 
+part_empty_readers_are_refused() {
+  local how=once
+  refused INVALID dataSource create void 16 ext4 MULTI_NODE_READER_ONLY
+  create void 16 block MULTI_NODE_READER_ONLY
+  create filled-later 16 ext4 MULTI_NODE_READER_ONLY \
+    "capabilities: [{mount: {}, access: {mode: 'SINGLE_NODE_WRITER'}}]"
+}
+
 part_empty_clone_is_not_read() {
   local how=once
   create unused 16384 ext4

@@ -21,6 +21,17 @@ Status check_capabilities(const Cluster& cluster, const Capabilities& capabiliti
   return {};
 }
 
+// No worker would ever format such a volume.
+Status check_not_empty_and_read_only(const pb::CreateVolume& request) {
+  const auto reads_files = [](const pb::Capability& capability) {
+    return capability.has_mount() && is_for_reading(capability);
+  };
+  if (request.has_source() || !std::ranges::all_of(request.capabilities(), reads_files)) return {};
+  return Error(Code::invalid,
+               "an empty read-only volume has no file system to mount: give the ReadOnlyMany claim "
+               "a dataSource, or use another access mode");
+}
+
 // Without a name, the only template that the token may use.
 Result<api::TemplateSpace> find_template(Cluster& cluster, const std::string& name) {
   SP_TRY(const auto all, cluster.get<api::VolumeTemplatesStatus::Answer>("VolumeTemplatesStatus"));
@@ -99,6 +110,7 @@ Result<Row> create_or_adopt(Cluster& cluster, const pb::CreateVolume& request,
 Result<pb::OneVolume> create_volume(Cluster& cluster, const pb::CreateVolume& request) {
   if (request.capabilities().empty()) return Error(Code::invalid, "the capabilities are missing");
   SP_CHECK(check_capabilities(cluster, request.capabilities()));
+  SP_CHECK(check_not_empty_and_read_only(request));
   VolumeSettings settings;
   SP_CHECK(settings.read(request.parameters()));
   SP_CHECK(settings.read(request.mutable_parameters()));
