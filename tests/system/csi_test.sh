@@ -346,6 +346,16 @@ part_revert_keeps_size() {
   done
 }
 
+part_snapshot_after_revert_has_size_of_claim() {
+  local how=once
+  create shrunk 16 block
+  call controller CreateSnapshot "volume_id: 'k8s-shrunk', name: 'early'"
+  call controller ControllerExpandVolume "id: 'k8s-shrunk', range: {required_bytes: $((64 * mib))}"
+  sp-snap rollback k8s-shrunk k8s-early --yes >"$dir/revert.log" 2>&1
+  call controller CreateSnapshot "volume_id: 'k8s-shrunk', name: 'late'"
+  same "$(answer .snapshot.bytes)" $((64 * mib)) "the size of the snapshot"
+}
+
 part_full_cluster_names_way_out() {
   local how=once
   create logs 1024 ext4

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "api/calls/volumes.h"
+#include "platform/base/units.h"
+#include "tools/csi/names.h"
 #include "tools/csi/requests.h"
 
 namespace sp::csi {
@@ -24,6 +27,15 @@ Status check_provided(const Cluster& cluster, const pb::Capability& capability) 
   return Error(Code::invalid,
                "shared file systems are not set up: see SHARED FILE SYSTEMS in sp-kubernetes(7), "
                "or use ReadWriteOnce or volumeMode: Block");
+}
+
+void restore_size(Cluster& cluster, const Row& volume) {
+  const auto bytes = parse_number(value_or_empty(volume.tags, tag::claim_bytes), INT64_MAX);
+  if (!bytes.ok() || *bytes <= volume.size_bytes) return;
+  const auto grown = cluster.change(api::VolumeUpdate{.volume = volume.name, .size = *bytes});
+  if (!grown.ok())
+    cluster.log.warning("the volume stays smaller than its claim",
+                        {{"volume", volume.name}, {"error", grown.error().message()}});
 }
 
 // A token has a name and no position, so a deletion between two pages hides no other row.

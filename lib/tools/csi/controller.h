@@ -17,6 +17,10 @@ void add_snapshot_methods(Methods& methods, Cluster& cluster);
 // Code::invalid unless this controller can provide such a volume.
 Status check_provided(const Cluster& cluster, const pb::Capability& capability);
 
+// Grows the volume to the size of its claim. A revert gives a volume the size of its snapshot, and
+// Kubernetes does not notice that. A failure is only logged, because the data is still needed.
+void restore_size(Cluster& cluster, const Row& volume);
+
 // Leaves the page that `request` asks for in `rows`, and returns the token of the next page.
 Result<std::string> keep_page(Rows& rows, const pb::List& request);
 

@@ -152,17 +152,6 @@ bool is_blank(Cluster& cluster, const pb::Attach& request, const Row& volume) {
          stores_nothing(cluster, volume);
 }
 
-// A revert gives a volume the size of its snapshot, and Kubernetes does not notice that. If the
-// volume cannot grow, the pod still needs its data.
-void restore_size(Cluster& cluster, const Row& volume) {
-  const auto bytes = parse_number(value_or_empty(volume.tags, tag::claim_bytes), INT64_MAX);
-  if (!bytes.ok() || *bytes <= volume.size_bytes) return;
-  const auto grown = cluster.change(api::VolumeUpdate{.volume = volume.name, .size = *bytes});
-  if (!grown.ok())
-    cluster.log.warning("the volume stays smaller than its claim",
-                        {{"volume", volume.name}, {"error", grown.error().message()}});
-}
-
 Result<pb::Attached> attach_volume(Cluster& cluster, const pb::Attach& request) {
   SP_CHECK(check_provided(cluster, request.capability()));
   SP_CHECK(check_id(api::NameKind::volume, request.id()));

@@ -35,6 +35,8 @@ Result<pb::OneSnapshot> create_snapshot(Cluster& cluster, const pb::CreateSnapsh
   tags[tag::snapshot_of] = as_tag_value(request.volume_id());
   SP_TRY(const auto hold, cluster.busy.hold(id));
 
+  if (const Result<Row> volume = cluster.volume(request.volume_id()); volume.ok())
+    restore_size(cluster, *volume);
   const auto taken = cluster.change(api::VolumeSnapshot{request.volume_id(), id, tags});
   const Result<Row> row = cluster.snapshot(id);
   if (is_missing(row) && !taken.ok() && taken.error().code() == Code::exists)
