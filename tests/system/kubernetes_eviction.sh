@@ -134,6 +134,13 @@ END
     if as_evictor auth can-i "${words[@]}"; then fail "it may $right"; fi
   done
 
+  step "a lost worker has no CSINode"
+  apply <<<'{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "w4"}}' >/dev/null
+  report 4 Unknown
+  looks=600 await_log 'w4.*its CSINode does not list sp-csi'
+  [ -z "$(evicted)" ] || fail "a worker without a number is evicted"
+  kubectl delete node w4 >/dev/null
+
   step "only Kubernetes, or only the cluster, has lost a worker"
   report 3 Unknown
   stays_evicted '' "the cluster has it"

@@ -80,8 +80,8 @@ WorkerNode read_worker(const api::Value& node, std::string number) {
   return worker;
 }
 
-// The nodes on which the driver is registered, in the order of their names.
-std::vector<WorkerNode> workers_among(const api::Value& nodes, const api::Value& registrations) {
+// In the order of their names. A node on which the driver is not registered has no number.
+std::vector<WorkerNode> read_nodes(const api::Value& nodes, const api::Value& registrations) {
   std::map<std::string, std::string> numbers;
   for (const api::Value& one : registrations["items"].elements())
     for (const api::Value& driver : one["spec"]["drivers"].elements())
@@ -89,9 +89,7 @@ std::vector<WorkerNode> workers_among(const api::Value& nodes, const api::Value&
         numbers[one["metadata"]["name"].text_or_empty()] = driver["nodeID"].text_or_empty();
   std::vector<WorkerNode> workers;
   for (const api::Value& node : nodes["items"].elements())
-    if (const auto found = numbers.find(node["metadata"]["name"].text_or_empty());
-        found != numbers.end())
-      workers.push_back(read_worker(node, found->second));
+    workers.push_back(read_worker(node, numbers[node["metadata"]["name"].text_or_empty()]));
   std::ranges::sort(workers, {}, &WorkerNode::name);
   return workers;
 }
@@ -154,7 +152,10 @@ class Evictor {
     next_list_at_ = Clock::now() + quiet_pause;
     SP_TRY(const auto registrations, kubernetes.get("/apis/storage.k8s.io/v1/csinodes"));
     SP_TRY(const auto nodes, kubernetes.get("/api/v1/nodes"));
-    const std::vector<WorkerNode> workers = workers_among(nodes, registrations);
+    std::vector<WorkerNode> workers = read_nodes(nodes, registrations);
+    for (const WorkerNode& worker : workers)
+      if (worker.number.empty()) report_if_lost(worker);
+    std::erase_if(workers, [](const WorkerNode& worker) { return worker.number.empty(); });
     if (!std::exchange(is_watching_, true))
       log_.info("watching for dead workers", {{"workers", workers.size()}});
 
@@ -170,6 +171,15 @@ class Evictor {
       for (const WorkerNode& worker : workers) SP_CHECK(evict_if_dead(kubernetes, worker));
     complaints_.erase("");
     return {};
+  }
+
+  // Without its number, the cluster cannot confirm that it has lost the worker too.
+  void report_if_lost(const WorkerNode& worker) {
+    if (worker.ready == "Unknown" && !worker.is_out_of_service && worker.has_our_volumes)
+      complain(worker.name, "the worker is not evicted",
+               "its CSINode does not list sp-csi: see Evicting by hand in sp-kubernetes(7)");
+    else
+      complaints_.erase(worker.name);
   }
 
   // Only a restart removes the mounts and the processes that belong to the fenced attachments.
