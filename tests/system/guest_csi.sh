@@ -150,6 +150,8 @@ step "it returns from its recovery point: in place, and after its deletion"
 for loss in revert delete; do
   on $one "rm files$one/$one-*"
   for worker in $one $two; do release files $worker; done
+  [[ $(at 4 sp-vcctl revert k8s-files latest --yes 2>&1) == *"'sp-share delete'"* ]] ||
+    fail "the revert of a shared volume does not name sp-share delete"
   if [ $loss = delete ]; then delete files; else share delete "$(share_of files name)" --yes >/dev/null; fi
   at 4 sp-vcctl revert k8s-files "${point:=$(at 4 sp-snap list k8s-files --json | jq -r 'map(select(.tags["vc-slot"]))[-1].tags["vc-slot"]')}" --yes >/dev/null
   for worker in $one $two; do use files $worker; done

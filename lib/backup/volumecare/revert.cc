@@ -71,7 +71,8 @@ class Reverting {
         co_return Error(
             Code::refused,
             fmt::format("{0} is attached: stop its machine, then 'sp-attach {0} --detach', "
-                        "or 'sp-target unexport {0}' where it is exported",
+                        "or 'sp-target unexport {0}' if it is exported, or 'sp-share delete' "
+                        "if it is shared",
                         care::shown_volume(volume)));
     }
     name_what_stays();
