@@ -75,6 +75,20 @@ check_fleet_address() {
     fail 2 "the ports ${second##*:} to ${alertmanager##*:} are for the database and the alarms"
 }
 
+# The gate would fail to start again and again.
+check_port_is_free() {
+  local port=${new_address##*:} address gate gate_listens
+  [ -n "$new_address" ] || return 0
+  grep -qsE "^ *[0-9]+: [0-9A-F]+:$(printf %04X "$port") [0-9A-F:]+ 0A " /proc/net/tcp{,6} ||
+    return 0
+  if [[ -e $etc/address && $(<"$etc/address") == *:"$port" ]]; then
+    need_fleet
+    [ "$(ask_gate "$gate" "$etc/server.pem" health)" != 200 ] || return 0
+  fi
+  fail 5 "port $port is in use, and nothing was changed: choose another port, or stop the program \
+that 'ss -ltnp sport = :$port' shows"
+}
+
 configure_fleet() {
   local both
   check_fleet_address
@@ -239,6 +253,7 @@ enable_fleet() {
   local end=$((SECONDS + 60))
   check_fleet_address
   need_systemd
+  check_port_is_free
   systemd-sysusers sp.conf
   configure_fleet
   need_fleet

@@ -67,12 +67,29 @@ has_less_free() { # folder, MiB
   free=$(df --output=avail -m "$1" 2>/dev/null | tail -n 1) && [ "$free" -lt "$2" ]
 }
 
+# Prints the name under which a server has a ticket now, if that name has no buffer yet.
+# A server keeps its certificate when its address changes.
+new_name_of() { # server
+  local server
+  for server in $(send_servers); do
+    [ ! -e "$data/send/$server" ] || continue
+    cmp -s "$data/send/$1/server.pem" "$etc/send/$server/server.pem" || continue
+    echo "$server"
+    return 0
+  done
+}
+
 # Every agent that has run has a buffer.
 start_agents() {
-  local server waiting
+  local server waiting renamed
   for server in $(folders_in "$data/send"); do
     [ ! -d "$etc/send/$server" ] || continue
     systemctl disable --quiet --now "sp-send@$server.service"
+    renamed=$(new_name_of "$server")
+    if [ -n "$renamed" ]; then
+      mv -T "$data/send/$server" "$data/send/$renamed"
+      continue
+    fi
     waiting=$(buffered_bytes "$server")
     [ "$waiting" = 0 ] || say "warning: $waiting bytes of samples for $server are dropped"
     rm -rf "${data:?}/send/$server"
@@ -90,8 +107,35 @@ stop_agents() {
   done
 }
 
+# vmagent names its buffer by a hash of the URL. An agent without samples shows the new name.
+rename_buffer() { # folder, URL
+  local old=("$1"/persistent-queue/*) new probe end=$((SECONDS + 20))
+  [[ ${#old[@]} -eq 1 && -d ${old[0]} ]] || return 0
+  rm -rf "$1/probe"
+  vmagent -httpListenAddr= -remoteWrite.url="$2" -remoteWrite.tmpDataPath="$1/probe" \
+    -loggerLevel=ERROR 9>&- &
+  probe=$!
+  until new=("$1"/probe/persistent-queue/*) && [[ -d ${new[0]} || $SECONDS -ge $end ]]; do
+    sleep 0.1
+  done
+  { kill -9 "$probe" && wait "$probe"; } 2>/dev/null || true
+  [ -d "${new[0]}" ] || fail 1 "vmagent has created no buffer in $1/probe: is that disk full?"
+  [ "${old[0]##*/}" = "${new[0]##*/}" ] || mv -T "${old[0]}" "$1/persistent-queue/${new[0]##*/}"
+  rm -rf "$1/probe"
+}
+
+# The buffer remembers its server. On a full disk the agent starts without that.
+tie_buffer() { # server, URL
+  local file buffer=$data/send/$1
+  [ ! -s "$buffer/address" ] || cmp -s "$etc/send/$1/address" "$buffer/address" ||
+    rename_buffer "$buffer" "$2"
+  for file in address server.pem; do
+    cmp -s "$etc/send/$1/$file" "$buffer/$file" || cp "$etc/send/$1/$file" "$buffer/" || true
+  done
+}
+
 run_agent() { # server, argument...
-  local folder=$etc/send/${1:-}
+  local url folder=$etc/send/${1:-}
   [ $# -ge 1 ] || fail 2 "name the server, as in: sp-watch run send fleet.example.org_9786"
   [ -r "$folder/address" ] ||
     fail 3 "cannot read a ticket for '$1' in $etc/send: give one to sp-watch enable --send-to"
@@ -100,11 +144,13 @@ run_agent() { # server, argument...
   mkdir -p "$data/send/$1"
   exec 9>>"$data/send/$1/agent.lock"
   flock --wait 5 9 || fail 5 "another agent already sends to $1"
+  url=https://$(<"$folder/address")/api/v1/write
+  tie_buffer "$1" "$url"
   export SP_TARGETS=${data//\'/\'\'}/targets
   exec vmagent -httpListenAddr= -enableTCP6 -promscrape.config="$data/targets/send.yml" \
     -promscrape.configCheckInterval=10s -promscrape.fileSDCheckInterval=5s \
     -promscrape.maxScrapeSize=512MiB -promscrape.suppressScrapeErrorsDelay=10m \
-    -remoteWrite.url="https://$(<"$folder/address")/api/v1/write" \
+    -remoteWrite.url="$url" \
     -remoteWrite.tlsCAFile="\"$folder/server.pem\"" -remoteWrite.tlsServerName="$fleet_tls_name" \
     -remoteWrite.bearerTokenFile="\"$folder/token\"" -remoteWrite.tmpDataPath="$data/send/$1" \
     -remoteWrite.maxDiskUsagePerURL=2GiB -memory.allowedBytes=256MiB -loggerLevel=WARN "${@:2}"
