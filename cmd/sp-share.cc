@@ -61,7 +61,7 @@ int main(int argc, char** argv) {
   add_switches(create);
   create.check([&] { return v.check_create(); }).run([&] { return create_share(remote, v); });
 
-  auto& update = verb("update", "Change the clients of a share, or their rights.");
+  auto& update = verb("update", "Change the clients of a share, their rights, or its settings.");
   update.list(
       "--client", "NET", v.clients,
       "Network or address that may mount the share. Can be repeated. Replaces the whole list.");
@@ -71,6 +71,9 @@ int main(int argc, char** argv) {
               "Treat root of a client as the user nobody on the share.");
   update.flag("--privileged-port", v.any_port.off,
               "Accept only clients that connect from a port below 1024.");
+  update.text("--wait-for-room", "DURATION", v.wait_for_room,
+              "How long a write waits on full disks: a duration, or forever (default). A write "
+              "that fails shuts the file system down.");
   update.check([&] { return v.check_update(); }).run([&] { return update_share(remote, v); });
 
   auto& move = verb("move", "Move a share to another node.");

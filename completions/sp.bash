@@ -187,7 +187,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-share ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-share list") printf '%s\n' --help ;;
     "sp-share create") printf '%s\n' '--address=ADDRESS' --any-port '--client=NET' '--erase=VOLUME' '--file-system=xfs|ext4' --force --help --no-root-squash --no-wait --own-handles --read-only --trust-content '--volume=VOLUME' ;;
-    "sp-share update") printf '%s\n' --any-port '--client=NET' --help --no-root-squash --no-wait --privileged-port --read-only --read-write --root-squash ;;
+    "sp-share update") printf '%s\n' --any-port '--client=NET' --help --no-root-squash --no-wait --privileged-port --read-only --read-write --root-squash '--wait-for-room=DURATION' ;;
     "sp-share move") printf '%s\n' --help --no-wait '--to=N' ;;
     "sp-share delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-sim ") printf '%s\n' '--compare=NAME=VALUE' --drawn '--first-seed=N' '--focus=NAME' --help '--jobs=N' --list-focuses --list-knobs --list-planted '--nodes=N' '--plant=NAME' --probes --require-probes --scale '--seeds=N' '--set=NAME=VALUE' --shrink '--time=DURATION' --until-failure --verbose --version '--watch=VOLUME:BLOCK' '--without-faults=NUMBERS' ;;

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # guest_csi.sh: sp-csi on two workers with a stock kernel, which are virtual machines on the bridge of three nodes. ext4 grows. A ReadWriteMany file system
 # is created, loses its serving node, grows, is copied, restored and deleted. The test makes the calls of Kubernetes. Needs root.
+# guest_csi.sh full [xfs|ext4]: instead, a shared claim is deleted on a full cluster.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what the sourced files set and use
 set -euo pipefail
 "$(dirname "$0")/../../packaging/deps.sh" --for none socat
@@ -44,13 +45,59 @@ boot_worker() { # number
   disown -a
 }
 
-for worker in $one $two; do boot_worker $worker; done
+full_share_gives_up() { # file system
+  step "a shared claim with $1 fills the cluster, and gives up its unwritten data"
+  create "$1" 4096 "$1" MULTI_NODE_MULTI_WRITER
+  use "$1" $one
+  on $one "{ until [ -e /tmp/full ]; do sleep 1; done; head -c 32M /dev/urandom; : >/tmp/cached; } |
+    dd of=staged-$1$one/file bs=1M conv=fsync &>/tmp/dd.log &
+    until [ -e $1$one/file ]; do sleep 0.2; done"
+  # The filler is faster than an emulated worker.
+  at 4 sp-volume create filler --size 4G --template demo >/dev/null
+  with_volume filler 'qemu-io -f raw -c "write -q -P 7 0 2000M" "$url" &>/dev/null & writer=$!
+    wait_for "sleep 1; [[ \$(at 4 sp-status) == *\"no writes\"* ]]"; kill $writer'
+  on $one 'touch /tmp/full; timeout 40 sh -c "until [ -e /tmp/cached ]; do sleep 0.2; done"'
+  wait_for 'grep -q "writes wait for" "$dir"/cluster/log/nfs*.log'
+  refused DEADLINE 'sp-share update' unpublish "$1" $one
+  share update "$(share_of "$1" name)" --wait-for-room 0 >/dev/null
+  wait_for "[[ \$(on $one 'cat /tmp/dd.log') == *copied* ]]"
+  on $one 'grep -E "Input/output error|No space|Read-only" /tmp/dd.log'
+  # Sooner or later, a write to the journal fails too. That shuts the file system down.
+  on $one "for n in {1..2000}; do mkdir staged-$1$one/\$n || exit 0; done; exit 1"
+  wait_for "unpublish $1 $one"
+  release "$1" $one
+  on $one "! grep $mounts /proc/mounts"
+  if [ "$1" = ext4 ]; then
+    step "it is usable again with free space"
+    at 4 sp-volume delete filler --yes --now >/dev/null
+    share update "$(share_of "$1" name)" --wait-for-room forever >/dev/null
+    share move "$(share_of "$1" name)" --timeout 90s >/dev/null
+    use "$1" $one
+    on $one "echo again >$1$one/file; sync $1$one/file"
+    release "$1" $one
+  fi
+  delete "$1"
+  same "$(share list --json | jq length)" 0 "shares after the deletion"
+  wait_for '[ -z "$(left_by)" ]'
+}
+
+workers="$one $two"
+[ "${1:-}" != full ] || workers=$one
+for worker in $workers; do boot_worker $worker; done
 at 4 sp-tenant create k8s --prefix k8s- --nodes all >/dev/null
 at 4 sp-token create k8s --role volumes --tenant k8s --output "$dir/cluster/token.sp-csi" >/dev/null
 at 4 sp-token create k8s-shares --role operator --output "$dir/cluster/token.sp-csi-shares" >/dev/null
 printf '[policy:daily]\nevery = 1d\ndaily = 3\n' | at 4 sp-vcctl config set - >/dev/null
 start_controller
-for worker in $one $two; do patience=400 wait_for "grep -q 'the worker is ready' '$dir/$worker.log'"; done
+for worker in $workers; do
+  patience=400 wait_for "grep -q 'the worker is ready' '$dir/$worker.log'"
+done
+if [ "${1:-}" = full ]; then
+  full_share_gives_up "${2:-xfs}"
+  kill "$controller"
+  step passed
+  exit
+fi
 
 step "ext4 grows while it is mounted, on Linux $(on $one 'uname -r')"
 create plain 64 ext4

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "access/client/room_wait.h"
+#include "access/client/share_wait.h"
 #include "cluster/map/target_rules.h"
 
 namespace sp::share {
@@ -13,6 +15,13 @@ constexpr auto tick_interval = std::chrono::milliseconds(25);
 constexpr uint32_t tries_first = 3, doublings_max = 5;
 
 }  // namespace
+
+io::Duration room_wait_of(const map::Volume& volume) {
+  const auto tag = volume.tags.find(client::share_wait_tag);
+  if (tag == volume.tags.end()) return io::Duration::max();
+  const auto wait = client::parse_room_wait(tag->second);
+  return wait.ok() ? *wait : io::Duration::max();
+}
 
 Service::Service(io::Host& host, member::Options options, MakeSteps make_steps)
     : host_(host),
@@ -37,6 +46,9 @@ Service::~Service() {
 void Service::map_changed() {
   std::erase_if(handed_on_,
                 [this](const auto& entry) { return !map().shares.contains(entry.first); });
+  for (const auto& [id, kept] : kept_)
+    if (volumes_.member_of(id) != nullptr)  // else it is between two members
+      volumes_.set_room_wait(id, room_wait_of(volumes_.row(id)));
   take_new();
 }
 

@@ -20,6 +20,10 @@ struct Ownership {
   uint64_t since = 0;  // index of the map
   Shortcuts shortcuts{};
 };
+
+// How long the writes of a share wait for free space (access/client/share_wait.h).
+io::Duration room_wait_of(const map::Volume& volume);
+
 using MakeSteps = std::function<std::unique_ptr<Steps>(const Ownership&)>;
 
 class Service {

@@ -37,8 +37,7 @@ class LinuxSteps final : public Steps {
   void inspect(const map::Share& share, Callback<void(Result<Content::Kind>)> done) override {
     close();
     share_id_ = option_of(share, map::share_option::id);
-    // A write that fails for want of room would end the file system.
-    auto volume = own_.volumes.open(own_.volume, io::Duration::max(), own_.shortcuts);
+    auto volume = own_.volumes.open(own_.volume, room_wait_of(row()), own_.shortcuts);
     inspected_ = std::move(done);
     done_ = [this](Status status) {
       if (!status.ok()) return inspected_.call_once(std::move(status).error());

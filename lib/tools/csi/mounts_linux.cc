@@ -49,7 +49,7 @@ Result<std::optional<Mounted>> mounted_at(const std::string& path) {
     return std::optional(Mounted{makedev(info.stx_rdev_major, info.stx_rdev_minor), true});
   struct statvfs state {};
   if (::statvfs(path.c_str(), &state) != 0) {
-    if (errno == ESTALE) return std::optional(Mounted());
+    if (errno == EIO || errno == ESTALE) return std::optional(Mounted());
     return os::system_error("look at " + path, errno);
   }
   return std::optional(Mounted{makedev(info.stx_dev_major, info.stx_dev_minor), false,

@@ -11,9 +11,9 @@ namespace sp::csi {
 
 // A worker cannot ask the cluster why its writes wait.
 inline constexpr char waiting_advice[] =
-    "; if sp-status shows that the cluster is full, free some space; a claim without a share can "
-    "also give up the unwritten "
-    "data with 'sp-attach VOLUME --detach --force': see A FULL CLUSTER in sp-kubernetes(7)";
+    "; if sp-status shows that the cluster is full, free some space, or give up the unwritten data "
+    "with 'sp-attach VOLUME --detach --force' or 'sp-share update SHARE --wait-for-room 0': see A "
+    "FULL CLUSTER in sp-kubernetes(7)";
 
 struct Worker {
   NodeId number;

@@ -4,6 +4,9 @@
 
 #include <thread>
 
+#include "access/client/room_wait.h"
+#include "access/client/share_wait.h"
+#include "api/calls/volumes.h"
 #include "tools/cli/exit_code.h"
 
 namespace sp::cli {
@@ -16,7 +19,7 @@ api::ShareSwitches switches_of(const ShareValues& values) {
   return {values.read_only.given(), values.no_root_squash.given(), values.any_port.given()};
 }
 
-// The share when it is served, or is refused for good.
+// The share when it is served, or is permanently refused.
 Result<api::Value> settled_share(cli::Remote& remote, const ShareValues& values) {
   const auto end = std::chrono::steady_clock::now() + remote.timeout;
   std::string trouble = "it is still starting";
@@ -59,6 +62,14 @@ int tell_when_served(cli::Remote& remote, const ShareValues& values,
   return cli::exit_done;
 }
 
+Result<api::Value> set_room_wait(cli::Remote& remote, const ShareValues& values) {
+  SP_TRY(api::Value described, remote.get(values.call("SpShareDescribe")));
+  const std::string value = values.wait_for_room == "forever" ? "" : values.wait_for_room;
+  SP_CHECK(remote.everywhere().send(api::VolumeUpdate{
+      .volume = described["volume"].text_or_empty(), .tags = {{client::share_wait_tag, value}}}));
+  return described;
+}
+
 }  // namespace
 
 std::string ShareValues::call(const char* name_of_call) const {
@@ -71,13 +82,17 @@ Status ShareValues::check_create() const {
                                           erase, create.volume));
 }
 
+bool ShareValues::changes_access() const {
+  return !clients.empty() || read_only.given() || no_root_squash.given() || any_port.given();
+}
+
 Status ShareValues::check_update() const {
-  bool any = !clients.empty();
-  for (const Switch given : {read_only, no_root_squash, any_port}) {
+  for (const Switch given : {read_only, no_root_squash, any_port})
     if (given.on && given.off) return Error(Code::invalid, "give an option or its opposite");
-    any = any || given.on || given.off;
-  }
-  return any ? Status() : Error(Code::invalid, "say what is to change");
+  if (wait_for_room.empty())
+    return changes_access() ? Status() : Error(Code::invalid, "say what is to change");
+  if (client::parse_room_wait(wait_for_room).ok()) return {};
+  return Error(Code::invalid, "--wait-for-room: give a duration such as 0 or 5s, or 'forever'");
 }
 
 int create_share(cli::Remote& remote, const ShareValues& values) {
@@ -90,6 +105,11 @@ int create_share(cli::Remote& remote, const ShareValues& values) {
 }
 
 int update_share(cli::Remote& remote, const ShareValues& values) {
+  if (!values.wait_for_room.empty()) {
+    const Result<api::Value> described = set_room_wait(remote, values);
+    if (!described.ok() || !values.changes_access())
+      return tell_when_served(remote, values, described, false);
+  }
   api::SpShareUpdate request{.share = values.name, .switches = switches_of(values)};
   if (!values.clients.empty()) request.clients = values.clients;
   return tell_when_served(remote, values, remote.send(request), false);

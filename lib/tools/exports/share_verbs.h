@@ -20,7 +20,7 @@ struct ShareValues {
     std::optional<bool> given() const { return on || off ? std::optional(on) : std::nullopt; }
   };
   api::SpShareCreate create;  // the options that only this verb has
-  std::string name, erase;
+  std::string name, erase, wait_for_room;
   std::vector<std::string> clients;
   Switch read_only, no_root_squash, any_port;
   bool no_wait = false;
@@ -28,6 +28,7 @@ struct ShareValues {
 
   std::string call(const char* name_of_call) const;
   Status check_create() const;
+  bool changes_access() const;
   Status check_update() const;
 };
 
