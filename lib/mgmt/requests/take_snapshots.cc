@@ -41,13 +41,31 @@ std::set<DiskId> disks_to_check(const map::Map& map, const map::OpenCut& open) {
   return disks_near_object_limit(map, groups);
 }
 
+// The check reads all volumes, disk sets and reports, which takes longer than a snapshot. So while
+// every disk is far from its limit, a series of snapshots shares one check.
+struct ObjectsSuffice {
+  static constexpr auto valid_for = std::chrono::milliseconds(200);
+  static constexpr uint64_t percent_max = 50;
+  io::Instant until{INT64_MIN};
+};
+
 // Without reports the snapshot is taken: it may be needed most when nodes do not answer.
-Task<Status> check_objects(Context& context, std::set<DiskId> disks) {
+Task<Status> check_objects(Context& context, map::OpenCut open) {
+  io::Instant& suffice_until = context.core().shared<ObjectsSuffice>().until;
+  const io::Instant now = context.core().now();
+  if (now < suffice_until) co_return {};
+  if (disks_near_object_limit(context.map()).empty()) {
+    suffice_until = now + ObjectsSuffice::valid_for;
+    co_return {};
+  }
+  const std::set<DiskId> disks = disks_to_check(context.map(), open);
   if (disks.empty()) co_return {};
   SP_AWAIT_VALUE(const Result<Reports> reports, context.reports());
   if (!reports.ok()) co_return {};
+  uint64_t most = 0;
   for (const auto& [disk, percent] :
        objects_percent_after_snapshot(context.map(), disk_usage(*reports))) {
+    most = std::max(most, percent);
     if (percent <= objects_percent_for_snapshots || !disks.contains(disk)) continue;
     co_return Error(
         Code::no_space,
@@ -56,6 +74,7 @@ Task<Status> check_objects(Context& context, std::set<DiskId> disks) {
                     "add disks",
                     disk, percent));
   }
+  if (most <= ObjectsSuffice::percent_max) suffice_until = now + ObjectsSuffice::valid_for;
   co_return {};
 }
 
@@ -91,7 +110,7 @@ Task<Result<std::vector<VolumeId>>> take_snapshots(Context& context, map::OpenCu
   // Before anything is agreed: afterwards there would be no way to tell what became of it.
   SP_CO_CHECK(context.check_may_wait());
   if (needs_objects) {
-    SP_AWAIT_CHECK(check_objects(context, disks_to_check(context.map(), open)));
+    SP_AWAIT_CHECK(check_objects(context, open));
   }
   SP_AWAIT_CHECK(context.propose(open));
   std::vector<VolumeId> ids = snapshots_of(context.map(), open);

@@ -294,6 +294,17 @@ TEST_CASE_FIXTURE(RoomBench,
   CHECK_EQ(member.commands.size(), proposed);
   hold(8000);
   CHECK_NE(snapshot("a", "last"), 0);
+  hold(8600);
+  CHECK(mentions(call("POST", "VolumeSnapshot/a", "{}"), "the snapshot was not taken"));
+
+  // Far from the limit, the next snapshots do not check again for a moment.
+  hold(1000);
+  CHECK_NE(snapshot("a", "checked"), 0);
+  hold(8600);
+  CHECK_NE(snapshot("a", "unchecked"), 0);
+  world.run_for(std::chrono::milliseconds(200));
+  hold(8600);
+  CHECK(mentions(call("POST", "VolumeSnapshot/a", "{}"), "the snapshot was not taken"));
 }
 
 TEST_CASE("the forecast keeps the shares that balancing has chosen, as placement does") {
