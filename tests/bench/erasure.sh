@@ -118,8 +118,8 @@ away=0
 for node in "$first" "$second"; do
   cluster kill "$node" --only serve
   await serving $((10 - ++away))
-  compare "read, depth 1, 8+2, $away of 10 disks away" v8 --depth 1
-  compare "the same, of an object whose column is away" v8 --depth 1 --from 4M --range 4M
+  compare "read, depth 1, 8+2, $away of 10 disks down" v8 --depth 1
+  compare "the same, of an object whose column is down" v8 --depth 1 --from 4M --range 4M
 done
 for node in "$first" "$second"; do cluster start "$node"; done
 cluster stop all --only block

@@ -7,7 +7,7 @@ set -euo pipefail
 most=${1:-100000} connections=8
 
 begin_cluster --size 1G
-active=$(sp-status --json | jq .cluster.activeMgmt)
+active=$({ sp-status --json || true; } | jq .cluster.activeMgmt)
 
 ms() { # of a command
   local from

@@ -155,7 +155,9 @@ write_costs() {
 index_costs() {
   compile index_bench
   echo '```'
-  index_bench "$work/index.disk" "${INDEX_GIB:-64}"
+  index_bench "$work/index.disk" "${INDEX_GIB:-64}" |
+    grep -E 'GiB per TiB|reads per read|opened|saved' |
+    grep -vE '^(a new disk|after a (kill|stop) .*GiB)'
   echo '```'
 }
 
@@ -186,7 +188,7 @@ control_plane() {
   printf '| | 6 nodes | 63 nodes |\n|---|---|---|\n'
   sp-sim --scale --set phase_ms=500 --set snapshot_rate=250 --set rows=10000 --nodes 6 \
     --compare nodes=63 |
-    awk '/^(servers|volumes|new volume: ms|map in)|leading beacon, %|longest|taken/ {
+    awk '/^(servers|volumes|new volume: ms|map in)|rest: leading beacon, %|rack: longest|longest turn/ {
       name = substr($0, 1, 42)
       sub(/ +$/, "", name)
       print "| " name " | " $(NF - 1) " | " $NF " |"

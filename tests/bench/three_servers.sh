@@ -20,7 +20,7 @@ ms_each() { awk -v us="$(($(now_us) - $1))" -v n="$2" 'BEGIN { printf "%.2f", us
 # One request for each number N, which stands for itself in path and body, over `connections` (1): milliseconds for each.
 calls() { # path, body, first, last
   local n from token active
-  token=$(cat "$work/cluster/token") active=$(sp-status --json | jq .cluster.activeMgmt)
+  token=$(cat "$work/cluster/token") active=$({ sp-status --json || true; } | jq .cluster.activeMgmt)
   for ((n = $3; n <= $4; ++n)); do
     [ "$n" -eq "$3" ] || echo next
     printf 'url = "http://127.0.0.%s:%s/ctrl/1.0/%s"\nheader = "Authorization: Storpool v1:%s"\nheader = "Content-Type: application/json"\ndata = "%s"\noutput = "/dev/null"\nfail\n' \
