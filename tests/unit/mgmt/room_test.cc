@@ -302,7 +302,7 @@ TEST_CASE_FIXTURE(RoomBench,
   CHECK_NE(snapshot("a", "checked"), 0);
   hold(8600);
   CHECK_NE(snapshot("a", "unchecked"), 0);
-  world.run_for(std::chrono::milliseconds(200));
+  world.run_for(std::chrono::milliseconds(300));
   hold(8600);
   CHECK(mentions(call("POST", "VolumeSnapshot/a", "{}"), "the snapshot was not taken"));
 }
