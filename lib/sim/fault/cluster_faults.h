@@ -199,6 +199,7 @@ class ClusterFaults {
   std::map<DiskId, uint64_t> superseded_;  // to be forgotten, with the uuid that is to go
   std::set<DiskId> new_;                   // that servers got, and that are to join the placement
   std::map<DiskId, Shelved> shelf_;
+  io::Instant logs_stalled_until_;
   std::set<DiskId> returning_;  // the right ones, just back: not opened at once, they may be later
   std::set<DiskId> doubted_;
   // Of the doubted, those that are not replaced when they forget, and how often one could not

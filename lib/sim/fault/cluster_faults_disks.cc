@@ -57,6 +57,7 @@ void ClusterFaults::trouble_disk(const Draws& draws) {
       const uint64_t drawn_ms = 1 + draws->below(1500);
       const milliseconds time(drawn_ms % 3 == 0 ? 3000 + 3 * drawn_ms : drawn_ms);
       if (disks.exists(log)) disks.stall(log, time);
+      logs_stalled_until_ = std::max(logs_stalled_until_, cluster_.world.now() + time);
       return;
     }
     default: {

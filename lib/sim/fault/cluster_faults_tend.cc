@@ -284,6 +284,7 @@ bool ClusterFaults::may_open_anew(const std::string& path) const {
 std::string ClusterFaults::unsettled() const {
   if (!dead_.empty()) return "a dead disk is not replaced";
   if (!shelf_.empty()) return "a disk lies on a shelf";
+  if (cluster_.world.now() < logs_stalled_until_) return "the disk of an agreement log is stalled";
   const map::Map* const map = cluster_.newest_map();
   for (const auto& [old_id, new_id] : retired_)
     if (map != nullptr && map->disks.count(old_id) != 0)
