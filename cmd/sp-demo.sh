@@ -125,7 +125,7 @@ between $first_port and $port"
 # There are two ways to the volume, "device" and "image". Each has these functions:
 #   create  creates the file system           pack    prints the files as a stream
 #   write   stores that stream on the volume  sums    checksums the stored files
-#   fsck    checks the stored file system     resume  reaches the volume after a power loss
+#   fsck    checks the stored file system     resume  reaches the volume after the crash
 
 device_attach() {
   sp-attach demo >/dev/null
@@ -272,25 +272,25 @@ run_steps() {
   "${way}_pack" | kill_node_midway | "${way}_write" ||
     fail "copying failed while a server was killed"
   rm -rf "$files"
-  say "$files_mb MB copied while the server of node 2 was killed with -9 under load"
+  say "$files_mb MB copied while node 2 was killed with -9 under load"
 
   compare_files "the death of a server"
   say "all $(wc -l <"$dir/sums") files have the right checksum, read from two copies' servers"
 
   cluster start 2
   healthy
-  say "node 2 is back; only what it missed was copied; three copies again"
+  say "node 2 is back; three copies again"
 
   cluster kill all
   unmount
-  say "every process of every node killed with -9 at once: power loss"
+  say "every process of every node killed with -9 at once"
 
   cluster start all
   healthy
   "${way}_resume"
 
   "${way}_fsck"
-  compare_files "the power loss"
+  compare_files "the crash of all nodes"
   say "e2fsck -f clean; all files compare equal"
 
   flipped=$(cluster flip demo)

@@ -71,7 +71,7 @@ nothing_is_left
 
 step "Ctrl-C"
 interrupt '' 'ext4 made'
-interrupt '' 'at once: power loss'
+interrupt '' 'killed with -9 at once'
 interrupt "$as_user" 'left out'
 
 step "the space runs out during the demo"
