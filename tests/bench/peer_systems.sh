@@ -12,7 +12,7 @@ declare -A packages=(
 )
 declare -A title=([none]='' [vitastor]=Vitastor [ceph]=Ceph [nbdkit]=nbdkit)
 declare -A traits=(
-  [vitastor]="keeps three copies with checksums. It does not encrypt, and does not flush. Its load is fio."
+  [vitastor]="keeps three copies with checksums. It does not encrypt, and its flushes are off. Its load is fio."
   [ceph]="keeps three copies with checksums, and flushes. It does not encrypt, and reads from its primaries, which is its default. Its load is fio with librbd, without a cache."
   [nbdkit]="serves one file from the page cache, without snapshots, checksums, encryption or flushes. Its load is fio."
 )

@@ -86,5 +86,3 @@ for _ in $(seq 60); do
   printf '| deleted | %.1f | %s | %s |\n' "$(ms_each "$from" 1000)" "$(mib "$deleted")" "$(mib "$all")"
   sleep 2
 done
-echo
-echo "What deleted snapshots hold is what the volume still shows of them."
