@@ -15,6 +15,12 @@ namespace sp::os {
 
 namespace {
 
+Error write_error(const std::string& what, int reason) {
+  Error error = system_error(what, reason);
+  if (reason != ENOSPC && reason != EDQUOT) return error;
+  return {Code::no_space, error.message()};
+}
+
 // Each of these three functions leaves the reason for a failure in errno.
 
 Fd create_draft(const Fd& folder, std::string& draft, const Replacement& how) {
@@ -63,12 +69,12 @@ Status replace_file(const Fd& folder, const std::string& path, std::string_view 
   const std::string what = "write " + path, name = path.substr(path.rfind('/') + 1);
   std::string draft = "." + name + ".new";
   const Fd file = create_draft(folder, draft, how);
-  if (!file) return system_error(what, errno);
+  if (!file) return write_error(what, errno);
   if (!fill_draft(file, text, how) ||
       ::renameat(folder.number(), draft.c_str(), folder.number(), name.c_str()) != 0) {
     const int reason = errno;
     (void)::unlinkat(folder.number(), draft.c_str(), 0);
-    return system_error(what, reason);
+    return write_error(what, reason);
   }
   if (how.durability == Durability::flushed && !flush_name(folder, file))
     return system_error(what, errno);

@@ -34,8 +34,9 @@ struct Replacement {
   bool has_concurrent_writers = false;
 };
 
-// The error is system_error("write PATH"). After an error, the draft is gone and the old file is
-// unchanged, unless only the flush of the folder has failed.
+// The error is system_error("write PATH"), with Code::no_space on a full file system. After an
+// error, the draft is gone and the old file is unchanged, unless only the flush of the folder has
+// failed.
 Status replace_file(const std::string& path, std::string_view text, const Replacement& how);
 // The same in a folder that the caller has opened. Only the last part of `path` is looked up.
 Status replace_file(const Fd& folder, const std::string& path, std::string_view text,
