@@ -2,10 +2,8 @@
 load helper
 
 install_all() { for script in install install-csi; do BUILD=$SP_BIN/.. "$SP_SOURCE/packaging/$script.sh" >/dev/null; done; }
-setup() {
-  DESTDIR=$BATS_TEST_TMPDIR/root PREFIX=/usr install_all
-  root=$BATS_TEST_TMPDIR/root/usr
-}
+setup_file() { DESTDIR=$BATS_FILE_TMPDIR/root PREFIX=/usr install_all; }
+setup() { root=$BATS_FILE_TMPDIR/root/usr; }
 
 @test "every command is installed with its page and its completion, and runs" {
   for command in $(commands); do
@@ -41,7 +39,7 @@ setup() {
 @test "the units are valid and start what is installed" {
   for unit in "$root"/lib/systemd/system/*.service; do
     program=$(sed -nE 's/^ExecStart=([^ ]+).*/\1/p' "$unit")
-    [ -x "$BATS_TEST_TMPDIR/root$program" ] || fail "$(basename "$unit") starts $program, which is not installed"
+    [ -x "$BATS_FILE_TMPDIR/root$program" ] || fail "$(basename "$unit") starts $program, which is not installed"
   done
   needs_systemd_analyze
   # Verified with programs in their place, for the time of the test seen in a copy. systemd before 254 warns of FileDescriptorStorePreserve, and does without it.
@@ -124,7 +122,7 @@ order() { awk -v unit="$1:" -v list="$2:" '$2 == "Unit" { inside = ($3 == unit) 
 
 @test "a second installation over the first changes nothing" {
   (cd "$root" && find . -type f -exec md5sum {} + | sort) >"$BATS_TEST_TMPDIR/first"
-  DESTDIR=$BATS_TEST_TMPDIR/root PREFIX=/usr install_all
+  DESTDIR=$BATS_FILE_TMPDIR/root PREFIX=/usr install_all
   (cd "$root" && find . -type f -exec md5sum {} + | sort) >"$BATS_TEST_TMPDIR/second"
   cmp "$BATS_TEST_TMPDIR/first" "$BATS_TEST_TMPDIR/second"
 }
