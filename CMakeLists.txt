@@ -9,7 +9,7 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
 endif()
 # Assertions of our own stay on in every build; NDEBUG only governs those of third-party headers.
-set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1")
+set(CMAKE_CXX_FLAGS_RELEASE "-O2")
 set(CMAKE_CXX_FLAGS_DEBUG "-O1 -g1")
 
 find_program(CCACHE ccache)
@@ -46,6 +46,10 @@ if(SP_PLANTED)
 endif()
 option(SP_OPTIMISE_CONTROL "optimise commands and the modules behind them, too: tests spend little time there" ON)
 option(SP_OPTIMISE_ALL "optimise everything fully, which takes longer: for packages and benchmarks" OFF)
+# Line numbers make the library five times as large, so the ordinary build has only the names of functions.
+if(SP_OPTIMISE_ALL)
+  add_compile_options(-g1)
+endif()
 find_package(Threads REQUIRED)
 add_compile_definitions(SP_VERSION="${PROJECT_VERSION}")
 

@@ -170,6 +170,8 @@ sp_optimise_less(-Og nfs health sites rebuild cli volume admin plan setup drive 
 if(SP_OPTIMISE_CONTROL)
   sp_optimise_less(-Og state)
   sp_optimise_less(-O1 map beacon)
+  # A seed spends its time in the data path, and little in these.
+  sp_optimise_less(-O1 upkeep sim)
 endif()
 
 # g++ stops inlining when a unit has grown by 40 %. These units reach that limit, and then call even the destructor of a vector.

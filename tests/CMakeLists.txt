@@ -27,7 +27,7 @@ function(sp_test kind folder)
   sp_together(${kind}_${name} APART ${T_APART})
   # The time of most unit tests goes into compiling their checks, not into running them.
   if(kind STREQUAL "unit" AND NOT name MATCHES "^(store|state|attach|beacon|vhost)$")
-    target_compile_options(${kind}_${name} PRIVATE -O0)
+    target_compile_options(${kind}_${name} PRIVATE $<IF:$<CONFIG:Release>,-Og,-O0>)
   else()
     target_compile_options(${kind}_${name} PRIVATE $<$<CONFIG:Release>:-O1>)
   endif()
