@@ -75,6 +75,8 @@ echo "| time of one, or rate; CPU us of each | 4 KiB read, depth 1 | depth 32 | 
 echo "|---|---|---|---|---|---|---|"
 
 sp-volume create plain --size "${size_mib}M" --template demo >/dev/null
+# The disks are sparse files, in which the first write to a place costs more. So fill them once.
+by_library $((64 * size_mib)) 8 131072 write >/dev/null
 pid=
 measure "the client library alone" by_library
 
