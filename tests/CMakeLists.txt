@@ -138,6 +138,10 @@ set_tests_properties(unit_mgmt unit_mgmt_answers PROPERTIES COST 1000)
 
 add_test(NAME seeds COMMAND sp-sim --seeds 10 --jobs 1)
 set_tests_properties(seeds PROPERTIES LABELS "seeds;quick" TIMEOUT 600)
+# Administrators change the template before the shared volume is made from it.
+add_test(NAME seeds_changed_template COMMAND sp-sim --first-seed 1 --seeds 16 --jobs 1 --time 3s
+  --set admins=3 --set admin_ms=5 --set sharers=3)
+set_tests_properties(seeds_changed_template PROPERTIES LABELS seeds TIMEOUT 600)
 
 foreach(directory fuzz bench cli system)
   add_subdirectory(${directory})

@@ -28,6 +28,8 @@ constexpr const char* bucket_name = "control";
 constexpr uint32_t tries_max = 6;
 constexpr size_t volumes_max = 3;
 constexpr uint64_t size_first = 8u << 20;
+// Other actors make volumes from the template. Its limit must not hold back their requests.
+constexpr uint64_t bandwidth_first = uint64_t{1} << 33;
 constexpr auto clear_pause = milliseconds(200);
 
 Outcome outcome_of(const Answer& answer) {
@@ -261,7 +263,7 @@ class Administrators final : public Actor {
     if (size)
       update.settings.size_bytes = value * limits::block_bytes;
     else
-      update.settings.limits.bandwidth = api::Fields::Limit{value};
+      update.settings.limits.bandwidth = api::Fields::Limit{bandwidth_first + value};
     return io::best_effort(
         write(lane, size ? template_size_ : template_limit_, value, call_of(update)));
   }
@@ -312,7 +314,8 @@ class Administrators final : public Actor {
     if (!answer.ok()) co_return;
     const uint64_t size = number_in(answer.data["size"].text_or_empty());
     success_.found(template_size_, size / limits::block_bytes, answer.sent);
-    success_.found(template_limit_, number_in(answer.data["bw"].text_or_empty()), answer.sent);
+    const uint64_t bandwidth = number_in(answer.data["bw"].text_or_empty());
+    success_.found(template_limit_, bandwidth == 0 ? 0 : bandwidth - bandwidth_first, answer.sent);
   }
 
   Task<TimedAnswer> read_volumes(size_t lane, const char* call) {
