@@ -64,9 +64,8 @@ Actors actors_of(Cluster& cluster, const Knobs& knobs, const RunOptions& options
   for (uint32_t number = 0; number < beside(Knob::cameras); ++number)
     all.emplace_back("a photographer", make_photographer(cluster, cameras, number));
   all.emplace_back("a move", make_relocator(cluster, beside(Knob::movers), pause(Knob::mover_ms)));
-  const bool may_share = has_room(knobs) && knobs[Knob::older] == 0;
   all.emplace_back("a shared volume",
-                   make_sharers(cluster, may_share ? knobs.number(Knob::sharers) : 0));
+                   make_sharers(cluster, has_room(knobs) ? knobs.number(Knob::sharers) : 0));
   all.emplace_back("a calendar",
                    make_calendar(cluster, beside(Knob::dated), beside(Knob::reprieves)));
   all.emplace_back("VolumeCare", make_unique<Caretakers>(cluster, beside(Knob::care) != 0));
@@ -230,15 +229,13 @@ class Run {
     const bool kept = advance([this] { return !targets_.is_reserving(); }, heal_limit);
     if (!wrong_.empty()) return wrong_;
     if (!kept) return "liveness: a reservation is not answered" + targets_.waiting();
-    // Disks of the older version keep no state.
-    if (knobs_[Knob::rebuild] == rebuild_suddenly && has_room(knobs_) &&
-        cluster_.setup.older == 0) {
+    if (knobs_[Knob::rebuild] == rebuild_suddenly && has_room(knobs_)) {
       const Status status = rebuild_in_last_second();
       if (!wrong_.empty() || status.ok()) return wrong_;
       return "rebuild: " + status.error().message();
     }
     if (advance([] { return false; }, state_on_disks_within); !wrong_.empty()) return wrong_;
-    const bool lacks_nodes = knobs_[Knob::rebuild] == rebuild_partly && cluster_.setup.older == 0;
+    const bool lacks_nodes = knobs_[Knob::rebuild] == rebuild_partly;
     const std::string wrong = lacks_nodes ? rebuild_with_nodes_away(cluster_, options_.seed)
                                           : rebuild_from_disks(cluster_, options_.seed);
     return wrong.empty() ? heal_after_rebuild() : "rebuild: " + wrong;
@@ -297,7 +294,7 @@ class Run {
     }
     is_beyond_now_ = went_beyond_ = true;
     Beyond beyond(cluster_, options_.seed, checked_advance());
-    const bool has_family = knobs_[Knob::family] != 0 && cluster_.setup.older == 0;
+    const bool has_family = knobs_[Knob::family] != 0;
     std::string wrong = has_family ? beyond.execute_with_family() : beyond.execute();
     destroyed_ = beyond.destroyed();
     is_beyond_now_ = false;

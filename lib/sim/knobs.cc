@@ -67,10 +67,10 @@ std::string pins_text(const Pins& pins) {
 Knobs::Knobs(uint64_t seed, const Pins& pins) {
   for (size_t i = 0; i < knob_count; ++i) values_[i] = draw(seed, rows[i]);
   for (const auto& [knob, value] : pins) values_[static_cast<size_t>(knob)] = value;
-  // Exports need the newest feature level, and hosts rely on their reads and writes.
+  // Hosts rely on their reads and writes.
   int64_t& targets = values_[static_cast<size_t>(Knob::targets)];
   const bool asked_for = targets != 0 && pins.contains(Knob::targets);
-  for (const Knob knob : {Knob::older, Knob::slots, Knob::beyond}) {
+  for (const Knob knob : {Knob::slots, Knob::beyond}) {
     int64_t& value = values_[static_cast<size_t>(knob)];
     if (asked_for && !pins.contains(knob)) value = 0;
     if (value != 0) targets = 0;
@@ -115,11 +115,9 @@ void Knobs::make_room_for_coding(const Pins& pins) {
   if (!pins.contains(Knob::coding)) {
     for (const auto& [knob, least] : needs)
       if (pins.contains(knob) && value(knob) < least) k = 0;
-    if (pins.contains(Knob::older) && value(Knob::older) != 0) k = 0;
   }
   if (k == 0) return;
   for (const auto& [knob, least] : needs) value(knob) = std::max(value(knob), least);
-  if (!pins.contains(Knob::older)) value(Knob::older) = 0;
   // Two places in each object, and some across its end.
   if (!pins.contains(Knob::stride) && value(Knob::stride) == 1) value(Knob::stride) = 511;
 }

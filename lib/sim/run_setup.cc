@@ -87,14 +87,13 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   setup.keep_deleted = seconds(knobs.number(Knob::trash_s));
   setup.spare_nodes = std::min(knobs.number(Knob::spares), others);
   setup.older = older_nodes(options.seed, knobs.number(Knob::older));
-  setup.older_disks_can_be_raised = mix64(options.seed ^ 0xd15cu) % 3 != 0;
   constexpr uint64_t direct_nodes[] = {0, 0x5555555555555555, UINT64_MAX};
   setup.direct = direct_nodes[knobs[Knob::direct]];
   if (has_journals(knobs)) {
     setup.hard_disks = direct_nodes[knobs[Knob::journals]];
     setup.journal_bytes = (1 + mix64(options.seed ^ 0x10c5u) % 3) << 20 | 128 << 10;
   }
-  setup.formats_encrypted = knobs[Knob::encrypt] != 0 && setup.older == 0;
+  setup.formats_encrypted = knobs[Knob::encrypt] != 0;
   setup.volumes = knobs.number(Knob::volumes);
   setup.clients_per_node = std::max(knobs.number(Knob::clients),
                                     (setup.volumes + setup.client_nodes - 1) / setup.client_nodes);

@@ -181,8 +181,7 @@ void AttachManager::attach(AttachRequest request, std::unique_ptr<client::BlockD
     return;
   }
   const bool has_socket = left_behind_.erase(request.id) > 0 && !options_.socket_folder.empty();
-  const DeviceSpec spec{request.id, request.read_only || device->read_only(),
-                        request.has_large_requests, request.sector_bytes,
+  const DeviceSpec spec{request.id, request.read_only || device->read_only(), request.sector_bytes,
                         std::make_shared<GuestView>(request.guest)};
   AttachedDevice& entry = devices_[request.name];
   entry.name = request.name;

@@ -40,7 +40,6 @@ struct AttachRequest {
   std::optional<Way> way;     // empty: the first driver
   uint32_t generation = 0;    // of the attachment; a device left behind by another one is made anew
   uint32_t sector_bytes = 0;  // as of DeviceSpec
-  bool has_large_requests = false;  // likewise
   GuestView guest;
 };
 

@@ -23,8 +23,7 @@ Result<Way> parse_way(std::string_view name);
 struct DeviceSpec {
   uint64_t id = 0;  // the volume's, of 32 bits; never 0; the same after a restart
   bool read_only = false;
-  bool has_large_requests = false;  // no program before version 0.4 will take it over
-  uint32_t sector_bytes = 0;        // logical, of a new device; 0: as the volume's content has it
+  uint32_t sector_bytes = 0;  // logical, of a new device; 0: as the volume's content has it
   std::shared_ptr<const GuestView> guest;  // for drivers with sockets
 };
 

@@ -13,8 +13,6 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr uint32_t level_of_large_requests = 11;
-
 constexpr auto retry_interval = 1s;
 // udev opens a device for a moment when it appears, and after each writer.
 constexpr auto open_for_a_moment = 1s;
@@ -272,14 +270,11 @@ void Follower::open(DeviceId id, const Owners::Attached& attached) {
                 .id_text = id_text_(attached.born.cluster, attached.born.serial),
                 .read_only = row.rights == map::Rights::read_only,
                 .generation = row.generation_of_device(),
-                .sector_bytes = sector_bytes_of(attached.owner->view->map(), volume),
-                .has_large_requests =
-                    attached.owner->view->map().cluster.feature_level >= level_of_large_requests};
+                .sector_bytes = sector_bytes_of(attached.owner->view->map(), volume)};
   entry.item.name = choose_name(entry, attached);
   entry.item.guest = guest_view(entry.item.id_text, volume.tags, entry.item.generation);
   entry.item.guest.name = entry.item.name;
-  entry.item.guest.discard_granularity_bytes =
-      discard_granularity_of(attached.owner->view->map().cluster.feature_level, volume.tags);
+  entry.item.guest.discard_granularity_bytes = discard_granularity_of(volume.tags);
   entry.born = attached.born;
   entry.note_owner(attached);
   presenter_.note_owner(entry.item, entry.owner);

@@ -37,9 +37,8 @@ class Presenter {
     std::string name;     // never empty: the volume's name, or its id
     std::string id_text;
     bool read_only = false;
-    uint32_t generation = 0;          // of the attachment
-    uint32_t sector_bytes = 0;        // as its tag says (attach/sectors.h); else 0
-    bool has_large_requests = false;  // see DeviceSpec
+    uint32_t generation = 0;    // of the attachment
+    uint32_t sector_bytes = 0;  // as its tag says (attach/sectors.h); else 0
     GuestView guest;
   };
   virtual ~Presenter() = default;

@@ -20,12 +20,8 @@ GuestView guest_view(const std::string& id_text, const std::map<std::string, std
   return view;
 }
 
-uint32_t discard_granularity_of(uint32_t feature_level,
-                                const std::map<std::string, std::string>& tags) {
-  // Below this level, a path or a migration may lead to a release that announces one block.
-  constexpr uint32_t level_of_coarse_discards = 11;
+uint32_t discard_granularity_of(const std::map<std::string, std::string>& tags) {
   constexpr uint32_t usual_bytes = 64 << 10, bytes_max = 1 << 20;  // ESXi accepts no more
-  if (feature_level < level_of_coarse_discards) return limits::block_bytes;
   const auto tag = tags.find("discard-granularity");
   if (tag == tags.end()) return usual_bytes;
   const auto bytes = parse_size(tag->second);

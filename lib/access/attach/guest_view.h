@@ -24,7 +24,6 @@ GuestView guest_view(const std::string& id_text, const std::map<std::string, std
 // The unit in which guests and SCSI hosts are advised to discard, in bytes. Smaller discards work
 // as well. Windows takes the unit as its slab size, and cannot optimise a drive with slabs of 4
 // KiB. The tag `discard-granularity` overrides it with a power of two from 4 KiB to 1 MiB.
-uint32_t discard_granularity_of(uint32_t feature_level,
-                                const std::map<std::string, std::string>& tags);
+uint32_t discard_granularity_of(const std::map<std::string, std::string>& tags);
 
 }  // namespace sp::attach

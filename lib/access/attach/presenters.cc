@@ -26,7 +26,6 @@ void DevicePresenter::present(const Item& item, std::unique_ptr<client::BlockDev
                    .read_only = item.read_only,
                    .generation = item.generation,
                    .sector_bytes = item.sector_bytes,
-                   .has_large_requests = item.has_large_requests,
                    .guest = item.guest},
                   std::move(device), std::move(done));
 }

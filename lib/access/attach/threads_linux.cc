@@ -230,7 +230,7 @@ Threads::Lane& Threads::lane_of(DeviceId volume) {
   Lane* least_busy = lanes_.front().get();
   for (const auto& lane : lanes_) {
     if (lane->volumes.contains(volume)) return *lane;
-    if (may_spread_ && lane->load() < least_busy->load()) least_busy = lane.get();
+    if (lane->load() < least_busy->load()) least_busy = lane.get();
   }
   least_busy->volumes.insert(volume);
   return *least_busy;
@@ -246,7 +246,6 @@ void Threads::measure_load() {
 
 void Threads::map_changed(const Owner& owner, const std::vector<map::Change>& changes) {
   const map::Map& map = owner.view->map();
-  may_spread_ = may_spread_ || map.cluster.feature_level >= wire::level_of_lanes;
   const ClientId client = client_of(owner.self.service.node, owner.self.service.instance);
   std::erase_if(opened_, [&](const auto& entry) {
     const VolumeId serial = entry.second.options.volume;

@@ -2,9 +2,8 @@
 // Follower and the names of devices.
 //
 // A volume belongs to one Worker, with its device and its socket, for as long as it is attached. So
-// the numbers of its operations, its open writes and its limits have one owner. Older servers
-// accept only one connection from a client, so below feature level 9 all volumes go to the first
-// Worker. Thread rule: the main reactor. It outlives its drivers.
+// the numbers of its operations, its open writes and its limits have one owner.
+// Thread rule: the main reactor. It outlives its drivers.
 #pragma once
 #include <map>
 #include <memory>
@@ -55,7 +54,6 @@ class Threads final : public Volumes {
   void collect(std::optional<ClusterId> report_for);  // nothing: the snapshot
 
   io::RealHost& main_;
-  bool may_spread_ = false;
   std::map<DeviceId, Opened> opened_;
   std::set<DeviceId> served_;  // by a driver
   io::Timer load_timer_;

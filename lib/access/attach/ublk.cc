@@ -84,8 +84,7 @@ Status wait_for(const std::string& path) {
 
 Result<uint32_t> add(uint64_t key, uint64_t size_bytes, uint32_t sector_bytes,
                      const DeviceSpec& spec) {
-  const uint32_t request_bytes =
-      spec.has_large_requests ? UblkQueue::buffer_bytes : UblkQueue::old_buffer_bytes;
+  constexpr uint32_t request_bytes = UblkQueue::buffer_bytes;
   ublk::DeviceInfo info{};
   info.queue_count = 1;
   info.queue_depth = limits::ublk_queue_depth;

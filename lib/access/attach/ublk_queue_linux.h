@@ -18,9 +18,8 @@ namespace sp::attach {
 
 class UblkQueue {
  public:
-  // Of one request; the queue's memory is up to limits::ublk_queue_depth times this. Programs
-  // before version 0.4 take over only devices with the old size.
-  static constexpr uint32_t buffer_bytes = 1U << 20, old_buffer_bytes = 256U << 10;
+  // Of one request; the queue's memory is up to limits::ublk_queue_depth times this.
+  static constexpr uint32_t buffer_bytes = 1U << 20;
 
   // Fetches at once; nothing comes before the device is started. `device` is dropped by abort() or
   // with the queue.

@@ -235,10 +235,7 @@ void Unaligned::read_and_write(Change& change) {
 void Unaligned::write_parts(Change& change) {
   if (change.covers_block()) return write_block(change);
   change.put_parts_into_content();
-  const auto done = [this, &change](const Status& status) {
-    if (!status.ok() && status.error().code() == Code::stale) return read_and_write(change);
-    finish(change, status);
-  };
+  const auto done = [this, &change](const Status& status) { finish(change, status); };
   device_.write_parts(change.begin, change.content.bytes(), change.parts, done);
 }
 

@@ -1,6 +1,6 @@
 // Unaligned: byte granularity over a BlockDevice, whose own unit is the block of 4096 bytes. The
 // device merges a part of a block into that block, so a part never undoes a write of another host.
-// If the device or its server cannot do that, the adapter reads the block, changes it and writes it
+// If the device cannot do that, the adapter reads the block, changes it and writes it
 // back. A write of a part and any other write, zeroing or discard of the same block follow one
 // another in the order of their arrival. Aligned operations pass straight through, except behind
 // one that had to wait. Atomicity stays that of the device: a block is old or new.

@@ -51,8 +51,7 @@ class BlockDevice {
     write(offset, from.bytes(), std::move(done));
   }
   // Writes these parts of the block `from` in one step. The other bytes keep their content,
-  // whoever has written them. `parts` must stay valid until completion. Code::stale: the server of
-  // this block is too old for that.
+  // whoever has written them. `parts` must stay valid until completion.
   virtual bool takes_parts() const { return false; }
   virtual void write_parts(uint64_t /*offset*/, Bytes /*from*/, const BlockParts& /*parts*/,
                            Done /*done*/) {

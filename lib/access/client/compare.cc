@@ -87,18 +87,22 @@ class Work final : public Comparing {
 
   // A whole copy takes longer than a request may.
   void ask_part(const std::shared_ptr<Asked>& asked, size_t copy, ObjectId after) {
+    const map::Service* const server = member_.map().server_of(asked->disks[copy]);
+    if (server == nullptr) {
+      asked->replies[copy].reset();
+      return copy_ended(*asked);
+    }
     const wire::DigestPart part{asked->task.set, asked->disks[copy], after};
-    request(asked, copy, wire::MessageType::digest_part, wire::encode(part), &Work::part_answered);
+    servers_->request(*server, 0,
+                      {.type = wire::MessageType::digest_part, .body = wire::encode(part)},
+                      [anchor = anchor_, asked, copy](const Result<wire::Message>& reply) {
+                        if (*anchor != nullptr) (*anchor)->part_answered(asked, copy, reply);
+                      });
   }
 
   void part_answered(const std::shared_ptr<Asked>& asked, size_t copy,
                      const Result<wire::Message>& message) {
     std::optional<wire::DigestReply>& sum = asked->replies[copy];
-    if (!message.ok() && message.error().code() == Code::refused) {  // a server of 0.1.0
-      const wire::Digest whole{asked->task.set, asked->disks[copy]};
-      return request(asked, copy, wire::MessageType::digest, wire::encode(whole),
-                     &Work::whole_answered);
-    }
     auto reply = message.ok() ? wire::decode<wire::DigestPartReply>(message->body) : std::nullopt;
     if (!reply) {
       sum.reset();
@@ -112,31 +116,6 @@ class Work final : public Comparing {
     if (!sum->ok || reply->last) return copy_ended(*asked);
     progress_();
     ask_part(asked, copy, reply->next);
-  }
-
-  void whole_answered(const std::shared_ptr<Asked>& asked, size_t copy,
-                      const Result<wire::Message>& message) {
-    asked->replies[copy] =
-        message.ok() ? wire::decode<wire::DigestReply>(message->body) : std::nullopt;
-    copy_ended(*asked);
-  }
-
-  using Answered = void (Work::*)(const std::shared_ptr<Asked>&, size_t,
-                                  const Result<wire::Message>&);
-  void request(const std::shared_ptr<Asked>& asked, size_t copy, wire::MessageType type,
-               std::vector<std::byte> body, Answered then) {
-    const map::Service* const server = member_.map().server_of(asked->disks[copy]);
-    if (server == nullptr) {
-      asked->replies[copy].reset();
-      return copy_ended(*asked);
-    }
-    wire::Message message;
-    message.type = type;
-    message.body = std::move(body);
-    servers_->request(*server, 0, std::move(message),
-                      [anchor = anchor_, asked, copy, then](const Result<wire::Message>& reply) {
-                        if (*anchor != nullptr) ((*anchor)->*then)(asked, copy, reply);
-                      });
   }
 
   void copy_ended(Asked& asked) {

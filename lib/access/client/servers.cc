@@ -17,19 +17,6 @@ namespace sp::client {
 
 namespace {
 constexpr io::Duration tick_interval = limits::server_quiet_after;
-
-// Leaves out what an older server can do without. False: there is no such form of the message.
-bool make_older(wire::Message& message) {
-  if (message.type == wire::MessageType::incoming_write) {
-    message.type = wire::MessageType::write;
-    message.body = encode(wire::decode<wire::IncomingWrite>(message.body)->write);
-    return true;
-  }
-  if (message.type != wire::MessageType::holder_read) return false;
-  message.type = wire::MessageType::read;
-  message.body = encode(wire::decode<wire::HolderRead>(message.body)->read);
-  return true;
-}
 }  // namespace
 
 std::shared_ptr<Servers> make_servers(io::Host& host, const wire::ClusterKey& key,
@@ -79,16 +66,14 @@ void Servers::request(const map::Service& server, VolumeId volume, wire::Message
   if (!link.connection && !link.attempt && !link.redial.armed()) dial(link);
 }
 
-bool Servers::takes_direct_write(const map::Service& server, wire::MessageType needed) {
+bool Servers::takes_direct_write(const map::Service& server) {
   // Beyond these, the servers work in batches anyway, and the host's network would carry each
   // block three times for no gain.
   constexpr size_t requests_max = 64;
   constexpr size_t queued_bytes_max = 512u << 10;
   Link& link = link_to(server);
   if (!link.connection && !link.attempt && !link.redial.armed()) dial(link);
-  if (!has_room(link) || link.by || !link.waiting.empty() ||
-      link.connection->protocol() < wire::protocol_of(needed))
-    return false;
+  if (!has_room(link) || link.by || !link.waiting.empty()) return false;
   if (link.is_shared) return true;  // it uses no network, and carries the local reads
   // A mix of direct and ordinary writes is slower than either kind alone, so this holds for a tick.
   link.is_loaded |= link.slots.size() - link.free_slots.size() >= requests_max ||
@@ -168,8 +153,7 @@ void Servers::pump(Link& link) {
 }
 
 void Servers::send(Link& link, Waiting request) {
-  if (wire::protocol_of(request.message.type) > link.connection->protocol() &&
-      !make_older(request.message)) {
+  if (wire::protocol_of(request.message.type) > link.connection->protocol()) {
     link.bulk[static_cast<size_t>(request.charge.kind)].window.forget(request.charge.bytes);
     return refuse(link, std::move(request));
   }
@@ -313,7 +297,7 @@ bool Servers::is_overdue(const Link& link, const Slot& slot, io::Instant now) {
 // It owes answers, or hands on those of another server, and has not said a word for long, even when
 // it was asked whether it is there.
 bool Servers::is_silent(Link& link) {
-  if (!link.ready || link.connection->protocol() < wire::protocol_of_pings) return false;
+  if (!link.ready) return false;
   const auto goes_by_it = [&link](const auto& other) { return other.second->by == link.service; };
   const bool carries = link.carries_last != 0 && std::ranges::any_of(links_, goes_by_it);
   if (link.slots.size() == link.free_slots.size() && !carries) return false;

@@ -57,8 +57,8 @@ class Servers {
   void note_small_request(io::Instant now);
   bool has_small_requests() const { return host_.clock.recent() < any_small_until_; }
   // Whether a request would leave at once, without a detour, over a connection with little load.
-  // Starts to connect if there is no connection. The server must know the message `needed`.
-  bool takes_direct_write(const map::Service& server, wire::MessageType needed);
+  // Starts to connect if there is no connection.
+  bool takes_direct_write(const map::Service& server);
   // The requests that are open at the server. None: a further one would not leave at once, or would
   // take a detour. Starts to connect if there is no connection.
   std::optional<uint32_t> load_of(const map::Service& server);

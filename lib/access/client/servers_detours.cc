@@ -31,9 +31,7 @@ Servers::Link* Servers::choose_other(const Link& link) {
   Link* best = nullptr;
   uint64_t least = 0;
   for (const auto& [id, other] : links_) {
-    if (id == link.service || !other->ready || other->by ||
-        other->connection->protocol() < wire::protocol_of(wire::MessageType::detour_open))
-      continue;
+    if (id == link.service || !other->ready || other->by) continue;
     const uint64_t rank =
         (id.node == link.service.node ? uint64_t{1} << 63 : 0) + other->carries_last;
     if (best != nullptr && rank >= least) continue;

@@ -58,7 +58,7 @@ void Servers::report_fallbacks() {
     ++count;
     const std::optional<Error> why = std::exchange(link.local_failure, {});
     if (!why) continue;
-    // An older server has no socket, and commands must stay quiet beside it.
+    // A server may have no socket, and commands must stay quiet beside it.
     const auto say = why->code() == Code::unreachable ? &Log::info : &Log::warning;
     (host_.log.*say)("a server of this node is reached without shared memory: see sp-serve(8)",
                      {{"server", wire::service_text(link.service)}, {"why", why->message()}});

@@ -243,8 +243,7 @@ void VolumeImpl::end(Operation& operation) {
   if (operation.kind != Kind::look_up && meter_ != nullptr) {
     --operations_open_;
     const bool was_withdrawn = operation.error && operation.error->code() == Code::interrupted;
-    if (operation.error && operation.error->code() != Code::stale && !was_withdrawn)
-      ++meter_->figures.errors;
+    if (operation.error && !was_withdrawn) ++meter_->figures.errors;
     if (operation.kind == Kind::discard)
       ++meter_->figures.discards;
     else if (!was_withdrawn)

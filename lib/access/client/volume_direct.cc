@@ -65,21 +65,14 @@ bool VolumeImpl::send_direct(Piece& piece, const Route& to) {
       piece.block_count > limits::direct_blocks_max ||
       (piece.attempts > 0 && !SP_PLANTED_BUG(client_retries_directly)))
     return false;
-  if (map.cluster.feature_level < wire::level_of_direct_writes || acting.size() < 2 ||
-      acting.size() > direct_copies_max)
-    return false;
+  if (acting.size() < 2 || acting.size() > direct_copies_max) return false;
   HeldGrant& grant = grants_[to.set];
   grant.follow(to.epoch);
   if (setting == DirectWrites::automatic && !gains_from_direct(piece, to, grant)) return false;
-  // At an older server, a read after a direct write takes as long as another write.
-  const wire::MessageType needed = setting == DirectWrites::automatic
-                                       ? wire::MessageType::holder_read
-                                       : wire::MessageType::direct_write;
   std::array<const map::Service*, direct_copies_max> servers{};
   for (size_t i = 0; i < acting.size(); ++i) {
     servers[i] = i == 0 ? to.server : map.server_of(acting[i]);
-    if (servers[i] == nullptr || !servers[i]->up ||
-        !servers_->takes_direct_write(*servers[i], needed))
+    if (servers[i] == nullptr || !servers[i]->up || !servers_->takes_direct_write(*servers[i]))
       return false;
   }
   if (!grant.is_open()) {

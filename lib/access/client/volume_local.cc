@@ -26,9 +26,7 @@ DiskId VolumeImpl::local_copy(const map::DiskSet& row) const {
 
 bool VolumeImpl::send_local(Piece& piece, const Route& to) {
   const map::Map& map = member_->map();
-  if (!options_.shortcuts.local_reads || piece.attempts > 0 || piece.local.choice ||
-      map.cluster.feature_level < wire::level_of_copy_reads)
-    return false;
+  if (!options_.shortcuts.local_reads || piece.attempts > 0 || piece.local.choice) return false;
   const Permits::Held* const permit = permits_.find(to.set, to.epoch);
   if (permit == nullptr) {
     const DiskId disk = local_copy(*to.row);

@@ -17,9 +17,6 @@ void VolumeImpl::replied(uint64_t id, Result<wire::Message> message) {
   if (found == pieces_.end()) return;
   Piece& piece = found->second;
   if (!message.ok()) {
-    // The primary runs an older program.
-    if (message.error().code() == Code::refused && piece.operation->parts != nullptr)
-      return finish(piece, Error(Code::stale, message.error().message()));
     if (message.error().code() == Code::refused)
       return finish(piece, std::move(message).error());  // by no server of that version
     SP_PROBE(client_loses_connection_with_requests_open);
@@ -76,7 +73,6 @@ void VolumeImpl::outcome(Piece& piece, wire::DataStatus status,
     case wire::DataStatus::no_space: return wait_for_room(piece, text);
     case wire::DataStatus::invalid: return finish(piece, Error(Code::invalid, text));
     case wire::DataStatus::garbled: return write_garbled(piece, text);
-    case wire::DataStatus::changed: return finish(piece, Error(Code::stale, text));
     case wire::DataStatus::ok: break;
   }
   SP_UNREACHABLE();

@@ -19,7 +19,6 @@ namespace sp::share {
 namespace {
 
 constexpr auto confirm_patience = std::chrono::seconds(2);
-constexpr uint32_t level_of_server_marks = 9;
 
 class LinuxSteps final : public Steps {
  public:
@@ -223,10 +222,9 @@ class LinuxSteps final : public Steps {
     inspection_.reset();
   }
 
-  // As clients know the server. The sp-nfs of an earlier level would leave an outdated mark.
+  // As clients know the server.
   std::string server_name(const map::Share& share) const {
     const map::Cluster& cluster = member().map().cluster;
-    if (cluster.feature_level < level_of_server_marks) return "";
     return fmt::format("{:016x}-{}", cluster.id, share.volume);
   }
 

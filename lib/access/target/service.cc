@@ -14,7 +14,6 @@ namespace {
 
 constexpr auto look_interval = std::chrono::milliseconds(100);
 constexpr auto confirm_patience = std::chrono::seconds(5);
-constexpr uint32_t level_of_remote_copies = 11;  // all beacons pass the notes on
 
 bool concerns_hosts(const map::Change& change) {
   using map::Table;
@@ -170,16 +169,15 @@ void Service::show() {
       exported.is_low_on_space = space_.is_low(exported.volume);
       if (!member_->map().remote_exports.contains(exported.volume)) continue;
       exported.size_bytes = size_for_hosts(volumes_.size_of(exported.volume));
-      exported.discard_granularity_bytes = attach::discard_granularity_of(
-          member_->map().cluster.feature_level, volumes_.row(exported.volume).tags);
+      exported.discard_granularity_bytes =
+          attach::discard_granularity_of(volumes_.row(exported.volume).tags);
     }
   }
   view.read_elsewhere = [this](VolumeId volume, const std::string& nexus, uint64_t offset,
                                uint32_t size, Access::Done done) {
     sources_.read(volume, nexus, offset, size, std::move(done));
   };
-  if (member_->map().cluster.feature_level >= level_of_remote_copies)
-    view.copy_elsewhere = std::bind_front(&RemoteCopies::prepare, &copies_);
+  view.copy_elsewhere = std::bind_front(&RemoteCopies::prepare, &copies_);
   view.unseal = [this](const std::string& host, const std::string& secret) {
     return secrets_.open(member_->map(), host, secret);
   };

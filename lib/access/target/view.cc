@@ -120,8 +120,7 @@ View view_of(const map::Map& map, map::Protocol protocol, ClientId self) {
                 row.open};
     exported.owner = row.owner;
     exported.physical_block_bytes = row.physical_block_bytes;
-    exported.discard_granularity_bytes =
-        attach::discard_granularity_of(map.cluster.feature_level, volume->tags);
+    exported.discard_granularity_bytes = attach::discard_granularity_of(volume->tags);
     for (const uint32_t number : row.hosts) exported.hosts.insert(names[number]);
   }
   return view;

@@ -34,9 +34,7 @@ Awaited awaited_of(const map::Map& before, const std::vector<map::Change>& chang
                    ServiceId server) {
   constexpr Awaited all{true, true};
   const auto is_of_move = [](const auto& cut) { return cut.second.snapshots.empty(); };
-  if (changes.empty() || before.cluster.feature_level < level_of_late_reports ||
-      std::ranges::any_of(before.cuts, is_of_move))
-    return all;
+  if (changes.empty() || std::ranges::any_of(before.cuts, is_of_move)) return all;
   Awaited awaited;
   bool has_layers = false, explains_layers = false;
   for (const map::Change& change : changes) {

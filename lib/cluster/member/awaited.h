@@ -8,9 +8,6 @@
 
 namespace sp::member {
 
-// Older leaders wait for reports about every change of any cut.
-constexpr uint32_t level_of_late_reports = 9;
-
 struct Awaited {
   bool fenced = false;   // Report::fenced_index
   bool settled = false;  // Report::settled_index, while a cut is open

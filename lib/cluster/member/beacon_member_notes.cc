@@ -5,9 +5,7 @@
 namespace sp::member {
 
 void BeaconMember::send(const wire::CopyNote& note) {
-  constexpr auto type = wire::MessageType::copy_note;
-  if (connected() && connection_->protocol() >= wire::protocol_of(type))
-    connection_->send({type, 0, encode(note), {}});
+  if (connected()) connection_->send({wire::MessageType::copy_note, 0, encode(note), {}});
 }
 
 void BeaconMember::on_copy_note(const wire::Message& message) {

@@ -44,18 +44,17 @@ std::vector<crypto::Key> KeyKeeper::with_new_seed() {
 
 void KeyKeeper::tick(const map::Map& map, const std::string& keyless, bool leads) {
   const io::Instant now = host_.clock.now();
-  const bool has_level = map.cluster.feature_level >= map::level_of_node_keys;
   if (!trust_.own_keys().empty() && now >= save_at_) {
     const wire::TrustList& list = trust_.list();
     const bool is_current =
         map.cluster.incarnation == list.incarnation && map.cluster.trust_version == list.version;
     if (must_save(map))
       save([store = store_, list] { return store->save_trust(list); }, list);
-    else if (is_current && has_level && now >= propose_at_)
+    else if (is_current && now >= propose_at_)
       keep_own_key(map, keyless);
   }
   // This needs no file, so a leader with a full disk does it too.
-  if (leads && has_level && now >= propose_at_) end_invitations(map);
+  if (leads && now >= propose_at_) end_invitations(map);
 }
 
 // The version rises with the key of every host. A host needs it only to refuse its own old tickets.

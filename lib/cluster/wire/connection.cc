@@ -119,7 +119,7 @@ void ConnectionImpl::path_ready(Path& path) {
     shared_traffic_ = &networks_->traffic_;
     ++shared_traffic_->shared_paths;
   }
-  has_receipts_ = protocol_ >= protocol_of_paths && path.shared() == nullptr;
+  has_receipts_ = path.shared() == nullptr;
   if (networks_ != nullptr && has_receipts_) {
     if (is_accepting_)
       await_further_paths();

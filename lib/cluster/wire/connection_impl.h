@@ -8,8 +8,8 @@
 // answers, the dialling end sees whether the path in use has stalled (StallJudge), and moves.
 // Without answers nothing moves, and the owner judges the peer by its own timeouts.
 //
-// The connection ends when the path in use ends, so a dead process is noticed at once. With a peer
-// of an older protocol, in shared memory, or without a Networks, there is only the first path.
+// The connection ends when the path in use ends, so a dead process is noticed at once. In shared
+// memory, or without a Networks, there is only the first path.
 // For the .cc files of this module. Thread rule: one reactor.
 #pragma once
 #include <memory>

@@ -11,7 +11,7 @@ namespace {
 io::Duration survey_interval(const AddressBook& book, const Route& route) {
   using namespace std::chrono_literals;
   const auto peers = static_cast<int64_t>(book.nodes.size()) - 1;
-  // Below map::level_of_networks the book does not say how many nodes there are.
+  // Without a map the book does not say how many nodes there are.
   if (peers <= 0) return 1s;
   return std::max<io::Duration>(route.ways.size() > 1 ? 250ms : 500ms, peers * 100ms);
 }

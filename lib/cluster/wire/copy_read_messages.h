@@ -8,10 +8,6 @@
 
 namespace sp::wire {
 
-// From this feature level on, every primary tells its copies the index of its map, and every
-// leading beacon waits for a copy that has left its set.
-constexpr uint32_t level_of_copy_reads = 11;
-
 // For all sets of the volume that the server leads.
 struct AskPermits {
   VolumeId volume = 0;

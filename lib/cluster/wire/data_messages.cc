@@ -80,11 +80,9 @@ SP_BODY(WriteRequest) {
 }
 
 SP_BODY(WriteReply) {
-  c.ranged(m.status, 0, static_cast<uint64_t>(DataStatus::changed));
+  c.ranged(m.status, 0, static_cast<uint64_t>(DataStatus::garbled));
   c(m.current), c.text(m.text, text_max);
 }
-
-SP_BODY(ConditionalWrite) { c(m.write), c(m.replaced_crc); }
 
 SP_FIELDS(BlockPart) {
   c.ranged(m.offset, 0, limits::block_bytes - 1);
@@ -206,9 +204,7 @@ SP_BODY(AskSpace) { c(m.disk); }
 
 SP_BODY(AskSpaceReply) { c(m.ok), c(m.blocks_free), c.since(12, m.fill); }
 
-SP_BODY(Digest) { c(m.set), c(m.disk); }
-
-SP_BODY(DigestReply) { c(m.ok), c(m.hash), c(m.blocks), c.text(m.text, text_max); }
+SP_FIELDS(DigestReply) { c(m.ok), c(m.hash), c(m.blocks), c.text(m.text, text_max); }
 
 SP_BODY(DigestPart) { c(m.set), c(m.disk), c(m.after); }
 

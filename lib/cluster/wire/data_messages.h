@@ -25,8 +25,7 @@ enum class DataStatus : uint8_t {
   no_space = 5,
   invalid = 6,  // malformed request, beyond the object
   busy = 7,     // window full: ask again
-  garbled = 8,  // a write's blocks do not fit their checksums: send it again. From version 10 on
-  changed = 9,  // a ConditionalWrite was not applied
+  garbled = 8,  // a write's blocks do not fit their checksums: send it again
 };
 
 struct ReadRequest {
@@ -61,12 +60,6 @@ struct WriteRequest {
   uint64_t place = 0;
   std::vector<uint64_t> crcs;
 };
-// A write of one block, which takes effect only if the primary knows that the block has this
-// checksum. Only clients of protocol 11 send it.
-struct ConditionalWrite {
-  WriteRequest write;
-  uint64_t replaced_crc = 0;
-};
 // A write of one block, of which only some bytes count. The primary takes the other bytes from what
 // the block holds when the write is ordered (storage/serve/patches.h).
 struct PartialWrite {
@@ -84,10 +77,7 @@ struct WriteReply {
   std::string text;
 };
 
-struct Digest {  // of all decided blocks of a set on one disk, to compare copies at rest
-  SetId set;
-  DiskId disk = 0;
-};
+// Of decided blocks of a set on one disk, to compare copies at rest.
 struct DigestReply {
   bool ok = false;
   uint64_t hash = 0;  // order-independent sum over (object, block, version, crc)
@@ -95,7 +85,8 @@ struct DigestReply {
   std::string text;
 };
 
-// The same in parts, each of which is answered soon. Hashes and counts of the parts add up.
+// A digest is asked for in parts, each of which is answered soon. Hashes and counts of the parts
+// add up.
 struct DigestPart {
   SetId set;
   DiskId disk = 0;

@@ -9,9 +9,6 @@
 
 namespace sp::wire {
 
-// From this feature level on, every server that may inherit early content knows what that is.
-constexpr uint32_t level_of_direct_writes = 9;
-
 // A copy answers with a WriteReply: ok when the content is durable, busy when the order of the
 // write has arrived first. The primary answers with a DirectReply. If it answers with a WriteReply,
 // it has treated the write as an ordinary one, and the client has no grant.

@@ -49,9 +49,7 @@ Result<FrameHeader> parse_header(Bytes bytes, uint64_t sequence, uint8_t protoco
   }
   if (header.header_crc != crc32c(bytes.first(header_crc_covers)))
     return bad("the header's checksum does not match");
-  if (protocol < protocol_of_paths ? header.is_watched != 0 || header.taken != 0
-                                   : header.is_watched > 1)
-    return bad("a reserved field is not zero");
+  if (header.is_watched > 1) return bad("a reserved field is not zero");
   if (header.body_bytes > limits::message_body_bytes_max)
     return bad("body of " + std::to_string(header.body_bytes) + " bytes");
   if (header.data_bytes > limits::message_data_bytes_max)

@@ -20,9 +20,7 @@ namespace sp::wire {
 
 constexpr uint32_t frame_magic = 0x4d465053;  // "SPFM"
 
-constexpr uint8_t protocol_of_paths = protocol_of(MessageType::path_join);
-
-// What a frame says about delivery (wire/ledger.h). All zero before protocol_of_paths.
+// What a frame says about delivery (wire/ledger.h).
 struct Receipt {
   uint32_t taken = 0;       // the low bits of the number of messages that the sender has received
   bool is_watched = false;  // the sender waits for the confirmation of this message

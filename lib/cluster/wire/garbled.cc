@@ -22,9 +22,7 @@ BlockCrcs listed_crcs(const Message& message) {
 
 BlockCrcs carried_crcs(const Message& message) {
   BlockCrcs crcs;
-  // The two forms differ only in a field at their end.
-  auto body = decode<RecoverObject>(message.body, protocol_newest);
-  if (!body) body = decode<RecoverObject>(message.body, protocol_of(MessageType::recover_object));
+  const auto body = decode<RecoverObject>(message.body, protocol_newest);
   if (!body) return crcs;
   for (const uint16_t block : body->carried) {
     if ((block & carried_lost) != 0) continue;

@@ -16,12 +16,9 @@ constexpr std::string_view proof_tags[] = {"sp handshake 1: connecting side",
 constexpr int lane_shift = 4;
 static_assert(limits::lanes_max << lane_shift == 256);
 
-constexpr uint8_t protocol_of_tls = 10;
 constexpr std::byte tls_offer{0x80};
 
-bool has_tls_offer(const Hello& hello) {
-  return hello.protocol_newest >= protocol_of_tls && (hello.nonce.back() & tls_offer) == tls_offer;
-}
+bool has_tls_offer(const Hello& hello) { return (hello.nonce.back() & tls_offer) == tls_offer; }
 
 uint8_t lane_of(const Hello& hello) { return hello.role >> lane_shift; }
 
@@ -99,8 +96,7 @@ Handshake::Handshake(const ClusterKey& key, const Identity& self, bool accepting
   own_.service = self.service.packed();
   own_.start_id = self.start_id;
   random.fill(own_.nonce);
-  if (own_.protocol_newest >= protocol_of_tls)
-    own_.nonce.back() = offers_tls ? own_.nonce.back() | tls_offer : own_.nonce.back() & ~tls_offer;
+  own_.nonce.back() = offers_tls ? own_.nonce.back() | tls_offer : own_.nonce.back() & ~tls_offer;
 }
 
 Status Handshake::take_hello(Bytes bytes) {
@@ -111,12 +107,14 @@ Status Handshake::take_hello(Bytes bytes) {
                  "handshake: the peer does not speak this protocol; is the port right?");
   const uint8_t common = std::min(own_.protocol_newest, hello.protocol_newest);
   if (common < std::max(least_of(own_), least_of(hello)) || common == 0) {
+    const std::string advice = hello.protocol_newest < Versions().protocol_least
+                                   ? std::string("install release ") + release_least +
+                                         " on the peer first, see sp-upgrade(7)"
+                                   : "upgrade the older one";
     return Error(Code::invalid, "handshake: the peer speaks protocol version " + range_text(hello) +
-                                    ", this service " + range_text(own_) +
-                                    "; upgrade the older one");
+                                    ", this service " + range_text(own_) + "; " + advice);
   }
-  const bool may_join = common >= protocol_of_paths;
-  const bool has_dialled = hello.side == connected || (hello.side == joined && may_join);
+  const bool has_dialled = hello.side == connected || hello.side == joined;
   if (own_.side == accepted ? !has_dialled : hello.side != accepted) {
     return Error(Code::not_authorised, "handshake: the peer sends back what it was sent");
   }

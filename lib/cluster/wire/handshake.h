@@ -22,9 +22,6 @@ namespace sp::wire {
 
 constexpr uint32_t hello_magic = 0x4c485053;  // "SPHL"
 
-// Servers refuse a lane other than 0 unless they support this feature level.
-constexpr uint32_t level_of_lanes = 9;
-
 struct Hello {
   uint32_t magic = hello_magic;
   uint8_t protocol_newest = 0;
@@ -35,7 +32,7 @@ struct Hello {
   uint32_t incarnation = 0;
   uint32_t service = 0;  // ServiceId::packed
   uint64_t start_id = 0;
-  std::array<std::byte, 32> nonce{};  // from protocol 10 on, its last bit offers TLS
+  std::array<std::byte, 32> nonce{};  // its last bit offers TLS
 };
 static_assert(sizeof(Hello) == 64);
 static_assert(offsetof(Hello, protocol_newest) == 4 && offsetof(Hello, protocol_least) == 5);
@@ -51,7 +48,7 @@ std::string service_text(ServiceId id);  // "server 2 on node 3"
 
 class Handshake {
  public:
-  // `joining`: the socket is a further path of a connection. Older peers refuse that.
+  // `joining`: the socket is a further path of a connection.
   Handshake(const ClusterKey& key, const Identity& self, bool accepting, io::Random& random,
             bool joining = false, bool offers_tls = false);
 

@@ -56,13 +56,6 @@ std::string_view name_of(MessageType type);
 // `receiver`?
 bool may_say(ServiceKind sender, ServiceKind receiver, uint8_t type);
 
-// From this version on a server takes requests of another one over each connection between the two,
-// whoever has opened it, but over one at a time: the one that it was told last.
-constexpr uint8_t protocol_of_links_for_both = 7;
-
-// From this version on servers answer the pings of clients and management.
-constexpr uint8_t protocol_of_pings = 9;
-
 struct Message {
   MessageType type{};
   uint64_t request = 0;         // replies carry the request's number; 0 where there is no reply

@@ -12,7 +12,7 @@ namespace sp::wire {
 
 // A way is one network between two nodes.
 enum class WayState : uint8_t {
-  unknown,  // not tested yet, or the peer has an older protocol
+  unknown,  // not tested yet
   good,
   down,
   mtu,  // only small packets pass

@@ -14,7 +14,6 @@ constexpr auto next_way_after = std::chrono::milliseconds(20);
 constexpr auto patience_after_refusal = std::chrono::milliseconds(100);
 constexpr auto useless_for = std::chrono::seconds(5);
 constexpr auto listen_again_after = std::chrono::seconds(5);
-constexpr uint8_t protocol_of_local_paths = 12;
 
 class DialRace final : public io::Net::Attempt {
  public:
@@ -111,8 +110,7 @@ Status Networks::listen(const io::Address& address, bool is_ahead, Accepted acce
 }
 
 bool Networks::has_local_paths() const {
-  return !trust_->cluster_key().local_folder.empty() && host_.net.local() != nullptr &&
-         self_.versions.protocol_newest >= protocol_of_local_paths;
+  return !trust_->cluster_key().local_folder.empty() && host_.net.local() != nullptr;
 }
 
 std::string Networks::local_path_of(ServiceId server) const {

@@ -6,7 +6,6 @@ namespace sp::wire {
 
 AddressBook AddressBook::of(const map::Map& map) {
   AddressBook book;
-  if (map.cluster.feature_level < map::level_of_networks) return book;
   for (const auto& [id, node] : map.nodes) book.nodes[id] = map::ips_of(node);
   book.drained_networks = map.cluster.drained_networks;
   return book;
@@ -49,7 +48,7 @@ std::vector<io::Address> addresses_of(const map::Map& map, ServiceId id) {
   if (!registered.ok()) return {};
   std::vector<io::Address> addresses;
   const auto node = map.nodes.find(id.node);
-  if (node != map.nodes.end() && map.cluster.feature_level >= map::level_of_networks) {
+  if (node != map.nodes.end()) {
     for (const std::string& ip : map::ips_of(node->second)) {
       if (!ip.empty()) addresses.push_back({ip, registered->port});
     }

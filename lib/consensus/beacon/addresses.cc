@@ -102,8 +102,6 @@ void Addresses::keep_earlier_addresses(const map::Map& map) {
 
 // Each file may be right by itself, and yet two files may list the networks in different orders.
 std::string Addresses::conflict_with(const map::Map& map) const {
-  if (own().other_addresses.empty() && map.cluster.feature_level < map::level_of_networks)
-    return "";
   for (const map::Node& node : nodes_) {
     const auto agreed = map.nodes.find(node.id);
     if (agreed == map.nodes.end() || !agreed->second.up) continue;
@@ -111,8 +109,6 @@ std::string Addresses::conflict_with(const map::Map& map) const {
     const map::NodeIps used = map::ips_of(agreed->second);
     for (size_t network = 0; network < listed.size(); ++network) {
       const bool is_missing = network >= used.size() || used[network].empty();
-      // Below this level the map has only network 1.
-      if (is_missing && map.cluster.feature_level < map::level_of_networks) continue;
       if (listed[network].empty() || (!is_missing && listed[network] == used[network])) continue;
       return fmt::format(
           "expects node {} at {} on network {}, but that node {}: give all nodes the same "

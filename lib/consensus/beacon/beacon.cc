@@ -65,9 +65,7 @@ class BeaconImpl final : public Beacon {
                    [this](LinkId id, uint64_t request) { query_reports(id, request); },
                    [this](std::string_view name) { return consensus_->state().volume_named(name); },
                    [this](NodeId to, const wire::CopyNote& note) {
-                     constexpr auto type = MessageType::node_copy_note;
-                     if (protocol(to) >= wire::protocol_of(type))
-                       send(to, {type, 0, encode(note), {}});
+                     send(to, {MessageType::node_copy_note, 0, encode(note), {}});
                    }}),
         proposals_(host, node_, options_.self.start_id,
                    [this](const wire::ForwardCommand& forward) {

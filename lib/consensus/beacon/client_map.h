@@ -14,10 +14,6 @@
 
 namespace sp::beacon {
 
-// A client that keeps a part could not follow the changes that an older beacon sends. From this
-// feature level on there is no older beacon.
-constexpr uint32_t level_of_map_parts = 9;
-
 class ClientMap {
  public:
   explicit ClientMap(ClientId client) : client_(client) {}

@@ -114,7 +114,7 @@ void ClusterClock::look(const map::Map& map, io::Instant now) {
 }
 
 wire::ClusterTime ClusterClock::time(io::Instant now) const {
-  // Soon most nodes have said what their clocks show, or they never do: older ones.
+  // Soon most nodes have said what their clocks show, or they are down.
   if (!difference_) return {0, base_ ? ms_of(now) + base_->difference_ms : 0};
   wire::ClusterTime time;
   if (!leaped_) time.due_ms = ms_of(now) + difference_->due_ms;
@@ -137,7 +137,7 @@ io::Duration ClusterClock::waits(io::Instant now) const {
 }
 
 std::optional<int64_t> ClusterClock::to_note(const map::Map& map, io::Instant now) {
-  if (map.cluster.feature_level < map::level_of_clock || leaped_ || !difference_) return {};
+  if (leaped_ || !difference_) return {};
   const int64_t now_ms = ms_of(now) + difference_->due_ms;
   const auto known = map.clocks.find(map::Clock().id);
   const bool is_known =

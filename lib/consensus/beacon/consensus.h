@@ -16,6 +16,7 @@
 
 #include "cluster/map/witness.h"
 #include "cluster/wire/message.h"
+#include "consensus/beacon/old_state.h"
 #include "consensus/beacon/raft_log.h"
 #include "consensus/beacon/snapshot_file.h"
 #include "consensus/raft/raft.h"
@@ -94,6 +95,7 @@ class Consensus {
   void open_snapshot();
   Status restore(Bytes snapshot);
   Status make_state(const std::optional<SnapshotFile::Found>& own);
+  void keep_old_state();
   void start_raft();
   // consensus.cc
   void carry_out(raft::Output output);
@@ -156,6 +158,7 @@ class Consensus {
   bool database_behind_ = false;
   io::Instant database_next_{INT64_MIN};
   std::unique_ptr<io::Disk> formatting_;
+  std::optional<OldStateCopies> old_state_;  // the last work on them
 };
 
 }  // namespace sp::beacon

@@ -138,8 +138,29 @@ void Consensus::open_snapshot() {
   snapshots_->load([this](Result<std::optional<SnapshotFile::Found>> found) {
     if (!found.ok()) return fail(std::move(found).error());
     if (Status made = make_state(*found); !made.ok()) return fail(std::move(made).error());
-    start_raft();
+    if (old_state_ || !is_old_state(state_->map(), opened_->restored.entries)) return start_raft();
+    // In a later turn: a completion must not destroy its disk.
+    timer_.arm(io::Duration(0), [this] { keep_old_state(); });
   });
+}
+
+// The raise ends the way back to the old programs. Each start before it renews the copies, because
+// those programs may have run in between. The files are closed meanwhile, and the start begins
+// again.
+void Consensus::keep_old_state() {
+  opening_.reset();
+  opened_.reset();
+  log_.reset();
+  snapshots_.reset();
+  state_.reset();
+  host_.log.info("the state is of an earlier release: it is copied, and then its level is raised",
+                 {{"copy", options_.log_path + old_state_suffix}, {"level", feature_level_least}});
+  old_state_.emplace(
+      host_, OldStateCopies::Work::keep,
+      std::vector<std::string>{options_.log_path, options_.snapshot_path}, [this](Status status) {
+        if (status.ok()) return open_log();
+        fail(std::move(status).error().with("keeping a copy of the state of the earlier release"));
+      });
 }
 
 // From what was made durable, flushed and checked: the log, and the snapshot that stands where it

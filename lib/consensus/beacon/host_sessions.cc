@@ -8,6 +8,7 @@
 #include "cluster/map/field_codec.h"
 #include "consensus/beacon/confinement.h"
 #include "consensus/beacon/map_pieces.h"
+#include "consensus/beacon/old_state.h"
 
 namespace sp::beacon {
 
@@ -51,7 +52,7 @@ HostSessions::HostSessions(io::Host& host, Links& links, NodeId self, Propose pr
 // A host trusts the keys in the map that it gets. After a rebuild of the state, that map must not
 // lack the key of the beacon from which it comes.
 bool HostSessions::can_serve() const {
-  if (map_ == nullptr || links_.is_confined(self_)) return false;
+  if (map_ == nullptr || !is_for_services(*map_) || links_.is_confined(self_)) return false;
   const auto row = map_->node_keys.find(self_);
   return row != map_->node_keys.end() && !row->second.key.empty();
 }

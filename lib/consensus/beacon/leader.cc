@@ -96,7 +96,7 @@ void Leader::settled() {
 }
 
 void Leader::tick() {
-  if (!leading()) return;
+  if (!leading()) return tell_of_low_level();
   settled();
   if (!charged_) return;
   raise_confirmed();

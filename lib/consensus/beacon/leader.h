@@ -177,6 +177,7 @@ class Leader {
   // leader_members.cc
   void watch_nodes();
   void keep_nodes();
+  void tell_of_low_level();
   std::vector<map::Node> wanted_nodes() const;
   void keep_members();
   std::optional<raft::MemberChange> wanted_change() const;
@@ -239,6 +240,7 @@ class Leader {
   std::map<SetId, std::vector<Holder>> holders_;
   std::map<SetId, std::vector<Dropped>> dropped_;
   io::Instant members_changed_{INT64_MIN}, handed_over_{INT64_MIN}, put_nodes_at_{INT64_MIN};
+  io::Instant level_low_since_ = host_.clock.now();
   uint64_t leave_index_ = 0;  // of the log, when a voter was first seen to leave; 0: none leaves
   ClusterClock clock_;        // goes on from one leadership to the next
 };

@@ -67,7 +67,8 @@ void Leader::forward(NodeId from, wire::ForwardCommand forward) {
     return refuse(from, forward, Code::invalid,
                   "the leading beacon does not know this command; upgrade the older node");
   if (held_.size() >= limits::raft_uncommitted_entries_max &&
-      !command->is<map::BeginEra, map::NoteOutage>()) {
+      !command->is<map::BeginEra, map::NoteOutage>() &&
+      (is_for_services(consensus_.state().map()) || !may_precede_floor(*command))) {
     return refuse(from, forward, Code::transient,
                   "too many commands wait at the leading beacon; ask again later");
   }
@@ -165,12 +166,15 @@ Leader::Verdict Leader::admit(Held& held) {
     return Verdict::refused;
   }
   // Here, not where it is applied: nodes of other versions have to come to the same state.
-  if (!fits_into_buckets(held.command)) {
+  // A full state must not keep an old cluster from starting.
+  const bool is_limited = is_for_services(consensus_.state().map());
+  if (is_limited && !fits_into_buckets(held.command)) {
     refuse(held.from, held.forward, Code::no_space,
            "the key-value store is full; delete values or buckets that are not needed");
     return Verdict::refused;
   }
-  if (adds_to_state(held.command) && !consensus_.has_room(held.forward.command.size())) {
+  if (is_limited && adds_to_state(held.command) &&
+      !consensus_.has_room(held.forward.command.size())) {
     refuse(held.from, held.forward, Code::no_space,
            "the agreed state is full; delete tags, snapshots or volumes that are not needed");
     return Verdict::refused;

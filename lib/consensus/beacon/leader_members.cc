@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "consensus/beacon/leader.h"
+#include "consensus/beacon/old_state.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 
@@ -10,6 +11,7 @@ namespace sp::beacon {
 namespace {
 
 constexpr auto propose_again_after = std::chrono::milliseconds(500);
+constexpr auto tell_of_low_level_after = std::chrono::seconds(10);
 constexpr auto change_members_every = std::chrono::milliseconds(100);
 
 bool same_configuration(const map::Node& a, const map::Node& b) {
@@ -65,16 +67,34 @@ void Leader::keep_nodes() {
     events_.propose(map::RaiseFeatureLevel{options_.feature_level_newest});
     return;
   }
-  const bool voting_agreed = map.cluster.feature_level >= 2;
+  if (!is_for_services(map)) {
+    put_nodes_at_ = now;
+    events_.propose(step_to_floor(map));
+    return;
+  }
   for (const map::Node& node : wanted_nodes()) {
     const auto known = map.nodes.find(node.id);
-    if (known != map.nodes.end() && same_configuration(known->second, node) &&
-        (voting_agreed || known->second.voting == node.voting))
-      continue;
+    if (known != map.nodes.end() && same_configuration(known->second, node)) continue;
     if (map.removed_nodes.count(node.id) != 0 && !SP_PLANTED_BUG(state_puts_removed_nodes))
       continue;
     put_nodes_at_ = now;
     events_.propose(map::PutNode{node});
+  }
+}
+
+// Only a leader of an earlier release leaves the level below the floor.
+void Leader::tell_of_low_level() {
+  const raft::Raft& raft = consensus_.raft();
+  const map::Map& map = consensus_.state().map();
+  const bool is_current = raft.leader() != 0 && consensus_.processed() == raft.last_index();
+  if (!is_current || map.nodes.empty() || is_for_services(map)) {
+    level_low_since_ = host_.clock.now();
+  } else if (host_.clock.now() - level_low_since_ >= tell_of_low_level_after) {
+    level_low_since_ = host_.clock.now();
+    host_.log.error(
+        "the services of this node wait, because the feature level is too low for this release: "
+        "run 'sp-node raise-level' on a node that is not upgraded",
+        {{"level", map.cluster.feature_level}, {"needed", feature_level_least}});
   }
 }
 
@@ -83,10 +103,6 @@ void Leader::keep_nodes() {
 std::vector<map::Node> Leader::wanted_nodes() const {
   const map::Map& map = consensus_.state().map();
   std::vector<map::Node> nodes = options_.nodes;
-  if (map.cluster.feature_level < map::level_of_networks) {
-    for (map::Node& node : nodes) node.other_addresses.clear();
-    return nodes;
-  }
   for (const auto& [id, known] : map.nodes) {
     auto node = std::ranges::find(nodes, id, &map::Node::id);
     if (node == nodes.end()) node = nodes.insert(node, known);

@@ -28,7 +28,7 @@ void Leader::splice_layers() {
   const io::Instant now = host_.clock.now();
   const map::Map& map = consensus_.state().map();
   const bool none = map.layers.empty() && map.trims.empty() && map.codings.empty();
-  if (none || map.cluster.feature_level < map::level_of_merges || now < merges_next_) return;
+  if (none || now < merges_next_) return;
   merges_next_ = now + io::Duration(look_every);
   if (!layers_) layers_.emplace().build(map);
   if (!merges_) merges_ = layers_->merges(map);

@@ -1,58 +1,31 @@
 // Admission of commands about nodes: what only the leader can judge, because it is not agreed: who
 // answers now, and what each node supports.
 #include <algorithm>
-#include <set>
 
-#include "cluster/map/bound_snapshots.h"
 #include "consensus/beacon/leader.h"
+#include "consensus/beacon/old_state.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 
 namespace sp::beacon {
 
-namespace {
-
-// Below feature level 9 a restore can give one name to two rows. Whether an older beacon restores
-// a snapshot without a name depends on when it was started. Either way, beacons come to differ.
-std::string why_restore_is_ambiguous(const map::Map& map, const map::RestoreVolume& restore,
-                                     bool may_have_older_nodes) {
-  const auto restored = map.trash.find(restore.volume);
-  if (restored == map.trash.end()) return "";
-  std::set<std::string> given{restore.name.empty() ? restored->second.name : restore.name};
-  for (const VolumeId id : map::bound_in_trash(map, restore.volume)) {
-    const std::string& name = map.trash.at(id).name;
-    if (!name.empty() && map.find_volume(name) != nullptr) continue;  // it stays in the trash
-    const bool is_given_twice = !name.empty() && !given.insert(name).second;
-    if (!is_given_twice && !(name.empty() && may_have_older_nodes)) continue;
-    return "a deleted snapshot would come back with it, and has " +
-           (name.empty() ? "no name" : "the name '" + name + "' of another one") +
-           ": undelete that snapshot first under a new name, or raise the feature level";
-  }
-  return "";
-}
-
-}  // namespace
-
 // Nothing: it may be proposed. Verdict::refused: `why` says it.
 std::optional<Leader::Verdict> Leader::admit_node_command(const Held& held, std::string& why) {
   const map::Map& map = consensus_.state().map();
+  const uint32_t needed = map::feature_level_of(held.command);
   if (held.command.is<map::RaiseFeatureLevel>()) {
-    why = unsupported_by(map::feature_level_of(held.command));
+    // Whoever can connect supports the floor, so no node that is down holds that raise back.
+    if (needed > feature_level_least) why = unsupported_by(needed);
     if (why.empty() || SP_PLANTED_BUG(leader_raises_level_unasked)) return std::nullopt;
     return Verdict::refused;
   }
+  if (!is_for_services(map) && !may_precede_floor(held.command)) return Verdict::wait;
   // An older node would stop at an entry that it does not know.
-  const uint32_t needed = map::feature_level_of(held.command);
   if (needed > map.cluster.feature_level) {
     why = std::string(map::name(held.command)) + " needs feature level " + std::to_string(needed) +
           "; the cluster has " + std::to_string(map.cluster.feature_level) +
           ": upgrade all nodes, then 'sp-node raise-level'";
     return Verdict::refused;
-  }
-  if (const auto* restore = held.command.get_if<map::RestoreVolume>();
-      restore != nullptr && map.cluster.feature_level < map::level_of_systems) {
-    why = why_restore_is_ambiguous(map, *restore, !unsupported_by(map::level_of_systems).empty());
-    if (!why.empty()) return Verdict::refused;
   }
   if (const auto* revoke = held.command.get_if<map::RevokeKey>())
     return admit_revocation(revoke->node, why);

@@ -16,8 +16,7 @@ void Sessions::deliver_note(NodeId from, const wire::CopyNote& note) {
       !map::target_is_up(*map_, map::Protocol::iscsi, note.sender))
     return;
   const LinkId id = link_of(service_of_client(note.receiver));
-  if (id != 0 && links_.protocol(id) >= wire::protocol_of(type))
-    send(id, sessions_.at(id), {type, 0, encode(note), {}});
+  if (id != 0) send(id, sessions_.at(id), {type, 0, encode(note), {}});
 }
 
 }  // namespace sp::beacon

@@ -11,6 +11,7 @@
 #include "consensus/beacon/leader.h"
 #include "consensus/beacon/lease_pace.h"
 #include "consensus/beacon/map_pieces.h"
+#include "consensus/beacon/old_state.h"
 #include "platform/base/client_id.h"
 #include "platform/base/probe.h"
 #include "platform/io/beat.h"
@@ -368,7 +369,7 @@ void Sessions::take_in(LinkId id, Session& session, wire::Register registration)
   session.registration = std::move(registration);
   host_.log.info("service registered", {{"service", wire::service_text(service)},
                                         {"disks", session.registration->disks.size()}});
-  if (session.map_index == 0 && map_ != nullptr && map_->index != 0) send_map(id, session);
+  if (session.map_index == 0 && map_ != nullptr && is_for_services(*map_)) send_map(id, session);
   reconcile();
 }
 
@@ -408,8 +409,7 @@ void Sessions::command(LinkId id, Session& session, const Message& message) {
     return reply(Error(Code::refused, number_of_host));
   if (!may_change(*map_, session.identity.service, *decoded))
     return forbid("a client may change only volumes that it has attached read-write");
-  if (decoded->author() != nullptr && (session.identity.service.kind != ServiceKind::mgmt ||
-                                       map_->cluster.feature_level < map::level_of_authors))
+  if (decoded->author() != nullptr && session.identity.service.kind != ServiceKind::mgmt)
     return forbid("this service may not name the author of a command");
   if (auto authored =
           map::with_author(*decoded, *map_, session.identity.service, host_.clock.wall_ms()))
@@ -436,8 +436,7 @@ VolumeId Sessions::named_by(const Session& session) {
 
 void Sessions::send_map(LinkId id, Session& session) {
   const ServiceId service = session.identity.service;
-  if (session.registration->part && service.kind == ServiceKind::client &&
-      map_->cluster.feature_level >= level_of_map_parts) {
+  if (session.registration->part && service.kind == ServiceKind::client) {
     if (!session.part) session.part.emplace(client_of(service.node, service.instance));
     return send_pieces(id, session, 0, map_->index,
                        map::encode(session.part->begin(*map_, named_by(session)), false));
@@ -468,6 +467,7 @@ void Sessions::changed(const map::Map& map, uint64_t from_index,
                        const std::vector<map::Change>& changes, std::span<const MapStep> steps) {
   SP_ASSERT(!steps.empty() && steps.back().index == map.index);
   take_map(map);
+  if (!is_for_services(map)) return;
   drop_older();
   std::map<std::pair<size_t, uint64_t>, std::vector<std::byte>> encoded;  // by view and step
   for (auto& [id, session] : sessions_) {
@@ -504,7 +504,7 @@ void Sessions::take_map(const map::Map& map) {
 void Sessions::replaced(const map::Map& map) {
   if (map_ == nullptr) started_ = host_.clock.now();  // from now on services can connect
   take_map(map);
-  if (map.index == 0) return;
+  if (!is_for_services(map)) return;
   drop_older();
   for (auto& [id, session] : sessions_) {
     if (session.registration) send_map(id, session);
@@ -534,7 +534,7 @@ void Sessions::propose(ServiceId service, const map::Command& command, bool gone
 }
 
 void Sessions::reconcile() {
-  if (map_ == nullptr || map_->index == 0 || reconciling_) return;
+  if (map_ == nullptr || !is_for_services(*map_) || reconciling_) return;
   reconciling_ = true;
   std::erase_if(proposing_,
                 [now = host_.clock.now()](const auto& entry) { return entry.second <= now; });

@@ -150,7 +150,12 @@ void Consensus::go_on_wiping() {
   snapshots_->wipe([this](Status status) {
     compacting_ = false;
     if (!status.ok()) return end_wiping(std::move(status));
-    log_->wipe([this](Status of_log) { end_wiping(std::move(of_log)); });
+    log_->wipe([this](Status of_log) {
+      if (!of_log.ok()) return end_wiping(std::move(of_log));
+      old_state_.emplace(host_, OldStateCopies::Work::wipe,
+                         std::vector<std::string>{options_.log_path, options_.snapshot_path},
+                         [this](Status of_copies) { end_wiping(std::move(of_copies)); });
+    });
   });
 }
 

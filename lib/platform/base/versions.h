@@ -12,8 +12,13 @@
 
 namespace sp {
 
+// The floor: programs run beside those of this release, and of no earlier one. An agreed state of a
+// lower level is raised to this one before any service sees it (beacon/old_state.h).
+constexpr char release_least[] = "0.4.0";
+constexpr uint32_t feature_level_least = 11;
+
 struct Versions {
-  uint8_t protocol_least = 1, protocol_newest = 13;
+  uint8_t protocol_least = 12, protocol_newest = 13;
   uint32_t feature_level_newest = 12;
   uint16_t disk_minor_newest = 3;
   bool operator==(const Versions&) const = default;

@@ -254,9 +254,7 @@ class Administrators final : public Actor {
   }
 
   Task<> change_template(size_t lane) {
-    // Below level 2 one of two changes at once may be lost (PutTemplate in map/command.h).
-    const map::Map* const map = cluster_.newest_map();
-    if (map == nullptr || map->cluster.feature_level < 2) return Nothing();
+    if (cluster_.newest_map() == nullptr) return Nothing();
     const uint64_t value = ++value_last_;
     const bool size = random_.below(2) == 0;
     api::VolumeTemplateUpdate update{template_name};

@@ -98,11 +98,6 @@ class Calendar final : public Actor {
     co_return answer;
   }
 
-  bool has_level(uint32_t level) {
-    const map::Map* const map = cluster_.newest_map();
-    return map != nullptr && map->cluster.feature_level >= level;
-  }
-
   api::VolumeSnapshot new_snapshot(int64_t delete_after_s) {
     const VolumeId volume = cluster_.volumes[random_.below(cluster_.volumes.size())];
     return {.volume = cluster_.volume_name(volume),
@@ -119,7 +114,7 @@ class Calendar final : public Actor {
     while (kept_.size() < count_) {
       SP_AWAIT_DONE(world_delay(cluster_, milliseconds(1 + random_.below(2000))));
       if (clearing_) co_return;
-      if (kept_.size() >= count_ || !has_level(3)) continue;
+      if (kept_.size() >= count_ || cluster_.newest_map() == nullptr) continue;
       const int64_t asked_s = now_s();
       SP_AWAIT_VALUE(const auto taken, send(call_of(new_snapshot(life_s))));
       if (taken.ok()) expect_kept(taken, taken.generation, asked_s);
@@ -131,7 +126,7 @@ class Calendar final : public Actor {
     while (true) {
       SP_AWAIT_DONE(world_delay(cluster_, milliseconds(1 + random_.below(4000))));
       if (clearing_) co_return;
-      if (!has_level(map::level_of_premises)) continue;
+      if (cluster_.newest_map() == nullptr) continue;
       const api::VolumeSnapshot snapshot = new_snapshot(1);
       SP_AWAIT_VALUE(const auto taken, send(call_of(snapshot)));
       if (!taken.ok()) continue;

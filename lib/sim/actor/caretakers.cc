@@ -156,8 +156,7 @@ class Caretakers::Impl {
   // Again until it is known to be done. A request whose answer is lost does not hold up the end.
   Task<> prepare(api::EncodedCall call) {
     for (bool is_done = false; !is_done;) {
-      const map::Map* const map = cluster_.newest_map();
-      if (map == nullptr || map->cluster.feature_level < map::level_of_trash) {
+      if (cluster_.newest_map() == nullptr) {
         SP_AWAIT_DONE(pause_up_to(1000));
         continue;
       }

@@ -39,8 +39,7 @@ void CodingAdmin::later(uint64_t ms, Next next) {
 void CodingAdmin::act() {
   if (clearing_) return;
   const map::Map* const map = cluster_.newest_map();
-  if (map == nullptr || open_ > 0 || map->cluster.feature_level < map::level_of_coding)
-    return later(coding_look_ms, &CodingAdmin::act);
+  if (map == nullptr || open_ > 0) return later(coding_look_ms, &CodingAdmin::act);
   bool soon = false;
   for (const auto& [id, group] : map->groups) {
     const map::Coding* const coding = map::coding_of(*map, id);
@@ -73,8 +72,7 @@ void CodingAdmin::change(const map::AllocationGroup& group, const map::Coding& c
 
 void CodingAdmin::finish() {
   const map::Map* const map = cluster_.newest_map();
-  if (map == nullptr || open_ > 0 || map->index < cluster_.newest_index() ||
-      map->cluster.feature_level < map::level_of_coding) {
+  if (map == nullptr || open_ > 0 || map->index < cluster_.newest_index()) {
     if (waits_for_.empty()) waits_for_ = "the cluster";
     return later(coding_look_ms, &CodingAdmin::finish);
   }

@@ -13,7 +13,7 @@ void HealingAdmin::act() {
   cleared_ = clearing_ && (!has_asked_ || (map != nullptr && map->cluster.healing_off));
   if (cleared_) return;
   cluster_.world.at(std::chrono::milliseconds(200), [this] { act(); });
-  if (is_open_ || map == nullptr || map->cluster.feature_level < map::level_of_healing) return;
+  if (is_open_ || map == nullptr) return;
   if (clearing_) return send(R"({"healing":false})");
   if (map->cluster.heal_after_s != after_s_)
     send(R"({"afterSeconds":)" + std::to_string(after_s_) + R"(,"moveRate":)" +

@@ -24,7 +24,7 @@ void KeyAdmin::act_later() {
   cluster_.world.at(std::chrono::milliseconds(1 + random_.below(key_admin_pause_ms_max)), [this] {
     if (clearing_) return;
     const map::Map* const map = cluster_.newest_map();
-    if (map != nullptr && map->cluster.feature_level >= map::level_of_node_keys) {
+    if (map != nullptr) {
       const Management::Call call = next_call(*map);
       cluster_.note("keys: " + call.path + " " + call.json);
       cluster_.administrate(call);
@@ -47,7 +47,7 @@ Management::Call KeyAdmin::next_call(const map::Map& map) {
 std::string KeyAdmin::waits_for() const {
   if (!cluster_.setup.node_keys) return "";
   const map::Map* const map = cluster_.newest_map();
-  if (map == nullptr || map->cluster.feature_level < map::level_of_node_keys) return "";
+  if (map == nullptr) return "";
   for (const auto& [id, node] : map->nodes) {
     const auto row = map->node_keys.find(id);
     if (node.up &&

@@ -112,7 +112,7 @@ class Photographer final : public Actor {
         join();
       else if (clearing_)
         break;
-      else if (map().cluster.feature_level >= 3)
+      else if (map().index != 0)
         SP_AWAIT_DONE(run_round());
     }
     SP_AWAIT_DONE(clean_up());
@@ -378,7 +378,7 @@ class Photographer final : public Actor {
     client::Volume& volume = attached_->volume();
     const auto look_up = [&](auto done) { volume.look_up(object, saved_, changes_, done); };
     SP_AWAIT_VALUE(const Status looked_up, Task<Status>::from_callback(look_up));
-    // An older server does not know, and holes may be damaged.
+    // Holes may be damaged.
     if (looked_up.ok()) compare_changes(object);
     const auto list = [&](auto done) { volume.list(object, saved_, list_, done); };
     SP_AWAIT_VALUE(const Status listed, Task<Status>::from_callback(list));
@@ -419,11 +419,10 @@ class Photographer final : public Actor {
     if (!pictures.empty() && random_.below(2) == 0) return drop_pictures(pictures);
     if (saved_ == 0 && random_.below(2) == 0) return save_clone();
     if (saved_ != 0 && random_.below(3) != 0) return revert_clone();
-    if (map().cluster.feature_level >= map::level_of_moves && random_.below(3) == 0)
-      return shrink_clone();
+    if (random_.below(3) == 0) return shrink_clone();
     if (cluster_.setup.keep_deleted.count() > 0 && random_.below(3) == 0) return lose_clone();
     if (random_.below(3) == 0) return true;
-    if (map().cluster.feature_level >= 5 && random_.below(2) == 0) return freeze_clone();
+    if (random_.below(2) == 0) return freeze_clone();
     return false;
   }
 

@@ -58,9 +58,7 @@ class Relocator final : public Actor {
       SP_AWAIT_DONE(world_delay(cluster_, io::Duration(random_.below(2 * pause_mean_.count()))));
       const map::Map* const map = cluster_.newest_map();
       const VolumeId volume = cluster_.volumes[random_.below(cluster_.volumes.size())];
-      if (map == nullptr || map->cluster.feature_level < map::level_of_moves ||
-          !map->volumes.contains(volume))
-        continue;
+      if (map == nullptr || !map->volumes.contains(volume)) continue;
       const auto call = random_.below(2) == 0 ? rebase(*map, volume) : to_other_sets(*map, volume);
       SP_AWAIT_VALUE(const auto answer, call_api(cluster_, call));
       if (answer.kind != Management::Answer::Kind::refused) SP_AWAIT_DONE(follow(volume));

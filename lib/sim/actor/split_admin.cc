@@ -29,7 +29,7 @@ void SplitAdmin::act_later() {
 void SplitAdmin::act() {
   if (clearing_) return;
   const map::Map* const map = cluster_.newest_map();
-  if (map == nullptr || map->cluster.feature_level < map::level_of_splits) return act_later();
+  if (map == nullptr) return act_later();
   ++done_;
   for (const auto& [id, group] : map->groups) {
     const uint32_t first = group.first_set_count != 0 ? group.first_set_count : group.set_count;

@@ -176,8 +176,8 @@ std::string Cluster::unsettled() const {
     if (!row.activated || row.acting != row.target || !row.recovering.empty())
       return set_text(row) + waiting();
     const auto group = map->groups.find(id.group);
-    if (map->cluster.feature_level >= state::level_of_moved_disks && group != map->groups.end() &&
-        group->second.warning.empty() && map::is_crowded(*map, row.target))
+    if (group != map->groups.end() && group->second.warning.empty() &&
+        map::is_crowded(*map, row.target))
       return "set " + std::to_string(id.index) + " is to have two copies in one node";
   }
   for (const auto& [id, band] : map->bands) {
@@ -202,7 +202,7 @@ std::string Cluster::unsettled() const {
 
 std::string Cluster::unmerged() const {
   const map::Map* const map = newest_map();
-  if (map == nullptr || map->cluster.feature_level < map::level_of_merges) return "";
+  if (map == nullptr) return "";
   for (const map::Merge& merge : map::merges_of(*map))
     return "layer " + std::to_string(merge.from) + " is not merged into " +
            std::to_string(merge.into);

@@ -52,8 +52,7 @@ void Cluster::set_up() {
     if (setup.node_keys && (!setup.node_keys_on_storage || node <= setup.storage_nodes))
       key.node_keys = std::make_shared<wire::MemoryKeyStore>();
   }
-  // Only a cluster that begins with the newest programs encrypts by default.
-  if (setup.node_keys && setup.local_paths && setup.older == 0 && place == 0)
+  if (setup.node_keys && setup.local_paths && place == 0)
     clear_text = std::make_shared<ClearTextCheck>(world.net());
   management.keep_deleted(setup.keep_deleted);
   add_nodes();
@@ -95,12 +94,7 @@ void Cluster::add_nodes() {
                                std::to_string(node.id));
       world.net().add_interface(node.ip, network, node.other_ips.back());
     }
-    if ((setup.older >> i & 1) != 0) {
-      node.beacon.versions = older_version;
-      // Their disks are raised with the feature level; the others stay as they are.
-      if (setup.older_disks_can_be_raised)
-        node.beacon.versions.disk_minor_newest = disk::index_minor_least;
-    }
+    if ((setup.older >> i & 1) != 0) node.beacon.versions = older_version;
     if (i < setup.storage_nodes || i >= first_spare) add_server(node);
     const bool clients_here =
         setup.clients_on_storage ? i < setup.client_nodes : i >= voters && i < first_spare;

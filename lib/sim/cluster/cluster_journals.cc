@@ -29,8 +29,7 @@ void Cluster::give_journal(Node& node, DiskId disk) {
 
 void Cluster::tend_journals(Node& node) {
   if (setup.journal_bytes == 0 || (setup.hard_disks >> (node.id - 1) & 1) == 0 || !node.server ||
-      !node.server->server || work_over_ ||
-      node.server->member->map().cluster.feature_level < wire::level_of_journals)
+      !node.server->server || work_over_ || node.server->member->map().index == 0)
     return;
   for (const DiskId disk : node.server->server->disks()) {
     const disk::JournalState state = node.server->server->journal(disk)->state();

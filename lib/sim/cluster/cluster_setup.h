@@ -25,8 +25,7 @@ struct ClusterSetup {
   uint32_t client_nodes = 2;
   bool clients_on_storage = false;  // there are no client nodes: the first so many storage nodes
   uint32_t spare_nodes = 0;         // storage nodes that may join
-  uint64_t older = 0;  // bit id - 1: the processes of this node begin with older_version
-  bool older_disks_can_be_raised = false;  // these nodes format their disks as 1.2
+  uint64_t older = 0;          // bit id - 1: the processes of this node begin with older_version
   uint64_t direct = 0;         // bit id - 1: the disks of this node are on direct drives
   uint64_t hard_disks = 0;     // bit id - 1: the disks of this node say that they rotate
   uint64_t journal_bytes = 0;  // of the journal that each of these gets in service; 0: none
@@ -67,8 +66,9 @@ struct ClusterSetup {
   uint64_t snapshot_bytes = 512u << 10;  // of the beacons; the agreed state may take half
 };
 
-// What everybody spoke before protocol and feature level 2.
-constexpr Versions older_version{1, 1, 1, 0};
+// What release_least speaks.
+constexpr Versions older_version{Versions().protocol_least, Versions().protocol_least,
+                                 feature_level_least, 3};
 
 constexpr uint64_t beacon_log_bytes = 8u << 20;  // frames: the least
 

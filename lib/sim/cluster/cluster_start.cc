@@ -159,7 +159,7 @@ std::string Cluster::configure() {
     api::Json create;
     create.begin_object().put("name", name).put("template", template_name);
     create.put_number("size", setup.volume_bytes);
-    if (i % 2 == 1 && newest_map()->cluster.feature_level >= map::level_of_moves)
+    if (i % 2 == 1)
       create.put_number("guaranteedIops", 100);  // the others have to do with what is left
     create.end_object();
     if (wrong = call_now(Management::post("VolumeCreate", create.take())); !wrong.empty())

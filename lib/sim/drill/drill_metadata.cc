@@ -219,8 +219,7 @@ Status Drill::lost_log_pages() {
     stale_rest,
     full
   };
-  const bool can_demote = map().cluster.feature_level >= map::level_of_outdated_disks;
-  const auto way = static_cast<Way>(draws_.below(can_demote ? 7 : 1));
+  const auto way = static_cast<Way>(draws_.below(7));
   if (way == Way::full) return stale_copy_overfills();
   io::SimDisks& media = cluster_.world.disks();
   SP_CHECK(create_volume(3, way == Way::forgetful_rest ? 1 : 2));
@@ -317,7 +316,6 @@ Status Drill::damage_round(Metadata kind, size_t disks) {
 Status Drill::bad_sectors() {
   SP_CHECK(create_volume(disks_.size(), 2));
   SP_CHECK(fill(160));
-  if (map().cluster.feature_level < map::level_of_outdated_disks) return {};
   if (draws_.below(2) == 0) {
     SP_CHECK(
         caller_.post("SpTemplateErasure/drill", R"({"scheme":"2+2","afterMs":100,"force":true})"));

@@ -45,7 +45,7 @@ Status Drill::import_until_refused() {
   Visitor importer(cluster_, 3, advance_);
   SP_CHECK(importer.attach("drill.in", map::Rights::read_write, client::Writer::incoming));
   const VolumeId bin = map().find_volume("drill.bin")->id;
-  const bool uses_trash = cluster_.setup.older == 0 && draws_.below(3) != 0;
+  const bool uses_trash = draws_.below(3) != 0;
   uint32_t count = filling_blocks;
   for (uint64_t block = 0;;) {
     const Status written = importer.write(block, 1, count);
@@ -70,10 +70,8 @@ Status Drill::import_until_refused() {
   return importer.detach();
 }
 
-// Older servers promise only that overwrites and discards go on, if the primary is a new one.
 Status Drill::incoming_work() {
   SP_CHECK(create_volume(3, 8));
-  const bool is_new = cluster_.setup.older == 0;
   SP_CHECK(writer_.write(0, ++stamp_last_, filling_blocks));
   for (const char* name : {"drill.in", "drill.bin"})
     SP_CHECK(caller_.post(
@@ -81,13 +79,13 @@ Status Drill::incoming_work() {
         fmt::format(R"({{"name":"{}","template":"drill","size":{}}})", name, 32 << 20)));
   SP_CHECK(import_until_refused());
   SP_TRY(const uint64_t end, grow_until_refused(filling_blocks));
-  if (is_new && end < uint64_t{4} * filling_blocks)
+  if (end < uint64_t{4} * filling_blocks)
     return Error(Code::invalid,
                  fmt::format("incoming work has left only {} blocks to the running volumes",
                              end - filling_blocks));
   SP_CHECK(overwrite_some(end, 200));
   SP_CHECK(caller_.post("VolumeSnapshot/drill", R"({"name":"drill.old"})"));
-  for (uint64_t beat = 0; is_new && beat < 20; ++beat)
+  for (uint64_t beat = 0; beat < 20; ++beat)
     SP_CHECK(named("a heartbeat after a snapshot", write(beat % 4)));
   stamps_[5] = 0;
   SP_CHECK(named("a discard", writer_.discard(5, 1)));

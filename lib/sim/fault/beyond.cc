@@ -87,10 +87,9 @@ std::string Beyond::lose_disks(bool dead) {
   advance_([this] { return unreported().empty(); }, report_limit);
   if (auto wrong = unreported(); !wrong.empty()) return "report: " + wrong;
   if (auto wrong = read_back(false, damaged, true); !wrong.empty()) return wrong;
-  const bool accepts = cluster_.newest_map()->cluster.feature_level >= map::level_of_losses;
   const bool only_coded =
       std::ranges::all_of(damaged, [this](BlockKey block) { return coded_.contains(block); });
-  return accepts && only_coded && (family_ || draws_.below(2) == 0) ? give_up() : "";
+  return only_coded && (family_ || draws_.below(2) == 0) ? give_up() : "";
 }
 
 // Of the lost sets; the others go on as they did.

@@ -207,8 +207,8 @@ void ClusterFaults::close_port(const Draws& draws) {
   const Cluster::Node& host =
       cluster_.node(cluster_.clients[draws->below(cluster_.clients.size())].node);
   const Cluster::Node& node = any_storage_node(draws);
-  // The rule would be for its server as well, and older versions know no way round.
-  if (host.server || cluster_.setup.older != 0) return;
+  // The rule would be for its server as well.
+  if (host.server) return;
   // With several rules no server may be left for a detour, and the liveness check sees no rules.
   for (const Cluster::Node& other : cluster_.nodes) {
     if (&other != &node)
@@ -343,7 +343,6 @@ void ClusterFaults::lose_segments(const Draws& draws) {
 
 // Among the nodes and clients of the cluster. Hosts of targets may speak without digests.
 void ClusterFaults::garble_links(const Draws& draws) {
-  if (cluster_.setup.older != 0) return;  // below protocol 10 a garbled write is an error
   std::vector<std::string> ips;
   for (const auto& node : cluster_.nodes) ips.push_back(node.ip);
   const auto set = [this, ips](double probability) {

@@ -16,9 +16,7 @@ constexpr auto ask_again_after = milliseconds(500);
 // The verdict of a server takes longer than most runs. The end of the faults ends the suspension.
 void suspend_any_disk(Cluster& cluster, const Cluster::Node& node, io::Random& draws) {
   const auto& server = *node.server;
-  if (!server.member || server.host->paused() || server.disks.empty() ||
-      server.member->map().cluster.feature_level < map::level_of_suspension)
-    return;
+  if (!server.member || server.host->paused() || server.disks.empty()) return;
   const DiskId disk = server.disks[draws.below(server.disks.size())];
   cluster.note("disk is to be suspended disk=" + std::to_string(disk));
   const map::TakeDiskOut command{.disk = disk,

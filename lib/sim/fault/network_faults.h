@@ -18,8 +18,8 @@ class NetworkFaults {
  public:
   NetworkFaults(Cluster& cluster, uint64_t seed);
 
-  // Whether the services of this cluster have a second network from the start.
-  bool is_possible() const { return cluster_.setup.networks > 1 && cluster_.setup.older == 0; }
+  // Whether the services of this cluster have a second network.
+  bool is_possible() const { return cluster_.setup.networks > 1; }
   // `may_hit_first`: the first network may break too. Hosts and administrators have only that one.
   void start(bool may_hit_first);
   void heal();

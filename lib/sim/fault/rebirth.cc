@@ -113,7 +113,7 @@ Result<bool> rebuild_state(Cluster& cluster, const RebuildFrom& from) {
   SP_TRY(const rescue::Rebuilt rebuilt, rescue::rebuild(std::move(evidence), {0, from.era_id, 0}));
   // Each write has waited for a state that leads to it. A second rebuild cannot tell a layer that
   // was deleted from one that the first rebuild has missed.
-  const bool needs_no_force = from.saved == nullptr && cluster.setup.older == 0 && from.log == 0;
+  const bool needs_no_force = from.saved == nullptr && from.log == 0;
   if (needs_no_force && !rebuilt.outdated.empty()) return Error(Code::refused, rebuilt.outdated);
   for (const rescue::Remark& remark : rebuilt.remarks)
     cluster.note(remark.subject + ": " + remark.text);

@@ -38,16 +38,15 @@ struct ClientRequest {
   enum class Kind : uint8_t { read, write, ask_blocks, ask_objects, ask_permits };
   uint64_t link = 0;
   uint64_t request = 0;
-  uint64_t client_start = 0;             // start id of the client process
-  Kind kind = Kind::read;                // of those that ask, `read` names the object alone
-  VolumeId compared_with = 0;            // by them: a snapshot, or 0
-  bool verified = false;                 // content compared with its checksums
-  bool is_promised = false;              // it waits under a guarantee (serve/guarantees.h)
-  Use use = Use::growth;                 // of a write, if it takes new blocks
-  bool wants_grant = false;              // see serve/grants.h
-  std::optional<uint64_t> replaced_crc;  // of a wire::ConditionalWrite
-  std::shared_ptr<Patch> patch;          // of a wire::PartialWrite
-  Version early;                         // of a direct write
+  uint64_t client_start = 0;     // start id of the client process
+  Kind kind = Kind::read;        // of those that ask, `read` names the object alone
+  VolumeId compared_with = 0;    // by them: a snapshot, or 0
+  bool verified = false;         // content compared with its checksums
+  bool is_promised = false;      // it waits under a guarantee (serve/guarantees.h)
+  Use use = Use::growth;         // of a write, if it takes new blocks
+  bool wants_grant = false;      // see serve/grants.h
+  std::shared_ptr<Patch> patch;  // of a wire::PartialWrite
+  Version early;                 // of a direct write
   Version direct_before;         // of a read: the direct writes and ends up to here came before it
   Version written_to;            // of a wire::HolderRead
   DiskId copy = 0;               // of a wire::CopyRead

@@ -95,7 +95,7 @@ Space::Answer Context::room_on(DiskId id, Use use, uint32_t blocks) {
 
 void Context::tell_space(const LocalDisk& disk, wire::DiskFill& fill, uint64_t& blocks_free) const {
   fill = fill_of(disk);
-  blocks_free = older_figure(fill, other_servers);
+  blocks_free = Marks(fill.blocks_total, other_servers).room_for_each(fill, Use::growth);
 }
 
 void Context::describe_set(wire::BeginEpoch& request) const {
@@ -107,13 +107,9 @@ void Context::describe_set(wire::BeginEpoch& request) const {
 }
 
 void Context::note_space(DiskId id, wire::DiskFill fill, uint64_t blocks_free) {
-  if (fill.blocks_total == 0) {
-    // The reply of an own disk has no figure. Taken as 0, it would call the disk full once it has
-    // failed.
-    const auto row = map().disks.find(id);
-    if (row == map().disks.end() || place(id).server == self.service) return;
-    fill.blocks_total = row->second.capacity_bytes / limits::block_bytes;
-  }
+  // The reply of an own disk has no figure. Taken as 0, it would call the disk full once it has
+  // failed.
+  if (fill.blocks_total == 0) return;
   space.told(id, fill, blocks_free, host.clock.recent());
 }
 

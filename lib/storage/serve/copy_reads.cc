@@ -17,7 +17,7 @@ using wire::DataStatus;
 
 bool CopyReads::is_readable(const VolumeFacts& volume, ClientId reader, GroupId group) const {
   const map::Map& map = context_.map();
-  return map.cluster.feature_level >= wire::level_of_copy_reads && !map.codings.contains(group) &&
+  return !map.codings.contains(group) &&
          (!volume.has_writer_besides(reader) || SP_PLANTED_BUG(copy_reads_beside_writer));
 }
 

@@ -52,10 +52,7 @@ void CopyWatch::epoch_begins(const map::DiskSet& row) {
 
 void CopyWatch::ask(DiskId disk) {
   const ServiceId server = context_.place(disk).server;
-  if (server != context_.self.service &&
-      (!context_.peers.ready(server) ||
-       context_.peers.protocol(server) < wire::protocol_of(wire::AskDriveState::type)))
-    return;
+  if (server != context_.self.service && !context_.peers.ready(server)) return;
   const auto answered = [this, disk, server, asked = context_.now()](
                             const Result<wire::DriveStateReply>& reply, const Buffer&) {
     if (!reply.ok()) return;
@@ -69,8 +66,7 @@ void CopyWatch::ask(DiskId disk) {
 void CopyWatch::suspend_sick_disks() {
   const map::Map& map = context_.map();
   // Without a lease, the map may lack the suspension that makes our complaints void.
-  const bool may_propose = map.cluster.feature_level >= map::level_of_suspension &&
-                           context_.now() < context_.member.lease_until();
+  const bool may_propose = context_.now() < context_.member.lease_until();
   int proposals_left = may_propose ? 8 : 0;  // each looks at all sets
   sick_.clear();
   for (const auto& [disk, why] : context_.judge.sick_disks(map, context_.now())) {

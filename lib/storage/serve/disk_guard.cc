@@ -51,7 +51,7 @@ void DiskGuard::tick() {
   if (now - std::exchange(ticked_, now) > std::max(hasty(stood_still), stood_still_least))
     awake_since_ = now;
   const map::Map& map = context_.map();
-  if (map.index == 0 || map.cluster.feature_level < map::level_of_care) return;
+  if (map.index == 0) return;
   if (now >= window_ends_) windows_over();
   for (const auto& [id, disk] : context_.disks)
     if (!disk->failed && disk->counts && context_.holds(id)) watch_in_use(*disk);
@@ -159,9 +159,8 @@ void DiskGuard::take_out(LocalDisk& disk, const std::string& why, bool is_only_s
   // A slow copy is better than none. A suspension is refused for a disk that is needed, and ends
   // when it is.
   const map::Map& map = context_.map();
-  command.suspend =
-      is_only_slow && map.cluster.feature_level >= map::level_of_suspension &&
-      (map::why_not_suspended(map, disk.id).empty() || !map::dependent_on(map, disk.id).empty());
+  command.suspend = is_only_slow && (map::why_not_suspended(map, disk.id).empty() ||
+                                     !map::dependent_on(map, disk.id).empty());
   command.disk = disk.id;
   command.start_id = context_.self.start_id;
   command.why = why;

@@ -1,5 +1,5 @@
 // DiskGuard: takes disks out of use that have failed, answer nothing or are slow, tests them, and
-// has them back (map/disk_care.h). From feature level 8 on.
+// has them back (map/disk_care.h).
 //
 // A disk that works is judged by what is asked of it anyway (serve/disk_judge.h), and by a page
 // that is read now and then, so that one with nothing to do is noticed as well. The cluster refuses

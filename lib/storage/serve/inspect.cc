@@ -25,23 +25,17 @@ void add_summary(const store::Store& store, SetId set, wire::InspectCopyReply& r
 
 }  // namespace
 
-Inspectable inspectable(Context& context, DiskId disk) {
+bool can_inspect(Context& context, DiskId disk) {
   const ServiceId server = context.place(disk).server;
-  if (server == context.self.service) return Inspectable::yes;
-  if (!context.peers.ready(server)) {
-    if (server.node != 0) context.peers.want(server);
-    return Inspectable::not_connected;
-  }
-  return context.peers.protocol(server) >= wire::protocol_of(wire::InspectCopy::type)
-             ? Inspectable::yes
-             : Inspectable::too_old;
+  if (server == context.self.service || context.peers.ready(server)) return true;
+  if (server.node != 0) context.peers.want(server);
+  return false;
 }
 
 void inspect(Context& context, DiskId disk, SetId set, wire::Inspection what, ObjectId object,
              Inspected done) {
   const Place place = context.place(disk);
-  const bool may_ask =
-      context.row(set) != nullptr && inspectable(context, disk) == Inspectable::yes;
+  const bool may_ask = context.row(set) != nullptr && can_inspect(context, disk);
   const uint16_t span_count = may_ask ? map::span_of(context.map(), set).count : uint16_t{0};
   context.exchange.ask<wire::InspectCopy>(
       may_ask ? place.server : ServiceId{}, {what, set, span_count, disk, place.uuid, object}, {},

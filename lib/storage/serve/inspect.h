@@ -9,9 +9,8 @@
 
 namespace sp::serve {
 
-enum class Inspectable : uint8_t { yes, not_connected, too_old };
 // Connects to the server of the disk if necessary.
-Inspectable inspectable(Context& context, DiskId disk);
+bool can_inspect(Context& context, DiskId disk);
 
 // `done` runs in a later turn. A reply that is not ok becomes an error.
 using Inspected = std::function<void(Result<wire::InspectCopyReply>)>;

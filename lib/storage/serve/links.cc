@@ -79,11 +79,6 @@ void Links::received(Link& link, wire::Message message) {
 void Links::take_request(Link& link, wire::Message message) {
   if (!link.held.empty()) return hold(link, std::move(message));
   if (!wire::is_garbled(message)) return hand_on(link, std::move(message));
-  // An older server cannot say whose fault it is: the request goes on to be refused.
-  if (link.connection->protocol() < wire::protocol_of(wire::MessageType::send_again)) {
-    note_garbled(link.peer.link);
-    return hand_on(link, std::move(message));
-  }
   link.held_bytes = held_size(message);
   link.held.push_back(std::move(message));
   ask_again(link);
@@ -177,7 +172,6 @@ void Links::speak_over(uint64_t link) {
   const auto found = links_.find(link);
   if (found == links_.end()) return;
   wire::Connection& connection = *found->second->connection;
-  if (connection.protocol() < wire::protocol_of_links_for_both) return;
   wire::Message message;
   message.type = wire::MessageType::speaks_here;
   message.request = ++spoken_count_;
@@ -268,8 +262,7 @@ uint64_t Links::from(ServiceId service, uint64_t start_id) const {
   const auto place = by_service_.find({service, 0});
   if (place == by_service_.end()) return 0;
   const Link& link = *links_.at(place->second);
-  const bool both_ways = link.connection->protocol() >= wire::protocol_of_links_for_both;
-  return both_ways && link.peer.identity.start_id == start_id ? place->second : 0;
+  return link.peer.identity.start_id == start_id ? place->second : 0;
 }
 
 }  // namespace sp::serve

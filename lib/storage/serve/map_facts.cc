@@ -93,8 +93,6 @@ uint64_t MapFacts::ghosts_hash(const map::Map& map) {
 }
 
 const std::vector<map::Merge>& MapFacts::merges(const map::Map& map) {
-  static const std::vector<map::Merge> none;
-  if (map.cluster.feature_level < map::level_of_merges) return none;
   find_ghosts(map);
   return merges_;
 }

@@ -35,10 +35,6 @@ uint64_t objects_mark(uint64_t total, Use use) {
   SP_UNREACHABLE();
 }
 
-uint64_t older_reserve(uint64_t blocks_total, uint64_t servers) {
-  return std::max(blocks_total * 95 / 100 / 64, small_disk_reserve(blocks_total, servers));
-}
-
 }  // namespace
 
 Marks::Marks(uint64_t blocks_total, uint32_t servers)
@@ -99,24 +95,6 @@ uint64_t Marks::room_for_each(const wire::DiskFill& fill, Use use) const {
   const uint64_t shared = use > Use::growth ? std::min(all, total_ - of(use)) : all;
   return std::clamp(shared / servers_, least_part(all, use),
                     std::max<uint64_t>(reserve_for_each(), limits::space_under_way_blocks));
-}
-
-uint64_t older_figure(const wire::DiskFill& fill, uint32_t servers) {
-  const uint64_t others = std::max(servers, 1U), total = fill.blocks_total;
-  const uint64_t reserve = older_reserve(total, others), holes = reserve / 4;
-  const uint64_t for_holes = std::min(Marks(total, servers).room(fill, Use::hole), holes / 2);
-  if (fill.objects_used >= objects_mark(fill.objects_total, Use::growth)) return for_holes / others;
-  const uint64_t for_all = left_of(total * 95 / 100, fill.blocks_used + reserve - holes);
-  const uint64_t under_way = std::max(reserve - holes, others * limits::space_under_way_blocks);
-  return std::min(std::max(for_all, for_holes), under_way) / others;
-}
-
-// The store of such a server takes whatever is ordered, so overwrites can borrow from the holes.
-uint64_t room_by_older_figure(uint64_t figure, uint64_t blocks_total, uint32_t servers, Use use) {
-  const uint64_t others = std::max(servers, 1U);
-  const uint64_t for_holes = older_reserve(blocks_total, others) / 4 / others;
-  if (use >= Use::hole) return figure;
-  return left_of(figure, for_holes + (use <= Use::incoming ? blocks_total / 256 / others : 0));
 }
 
 }  // namespace sp::serve

@@ -47,9 +47,4 @@ class Marks {
   uint64_t reserve_;   // beyond the last mark
 };
 
-// Servers before protocol version 12 know only one figure: what each other server may have under
-// way. By that figure all writes stop at 93.5 %, and only a rest remains for holes.
-uint64_t older_figure(const wire::DiskFill& fill, uint32_t servers);
-uint64_t room_by_older_figure(uint64_t figure, uint64_t blocks_total, uint32_t servers, Use use);
-
 }  // namespace sp::serve

@@ -13,7 +13,6 @@ void Operations::Attachment::heard(uint64_t start_id, uint64_t oldest_open) {
   if (oldest_open <= oldest_open_) return;
   oldest_open_ = oldest_open;
   operations_.erase(operations_.begin(), operations_.lower_bound(oldest_open));
-  if (!refused_.empty()) refused_.erase(refused_.begin(), refused_.lower_bound(oldest_open));
 }
 
 bool Operations::Attachment::obsolete(uint64_t operation) const {

@@ -15,7 +15,6 @@
 #include <algorithm>
 #include <map>
 #include <optional>
-#include <set>
 
 #include "cluster/wire/data_messages.h"
 #include "platform/base/checksum.h"
@@ -34,18 +33,14 @@ class Operations {
     void heard(uint64_t start_id, uint64_t oldest_open);
     bool obsolete(uint64_t operation) const;
     std::optional<Version> find(uint64_t operation) const;
-    bool full(size_t count_max) const { return operations_.size() + refused_.size() >= count_max; }
+    bool full(size_t count_max) const { return operations_.size() >= count_max; }
     void add(uint64_t operation, Version version);
-    // A conditional write that was refused stays so, even if a late copy meets its condition.
-    void refuse(uint64_t operation) { refused_.insert(operation); }
-    bool was_refused(uint64_t operation) const { return refused_.contains(operation); }
     void inherit(const Attachment& earlier, Version decided_to);
 
    private:
     uint64_t start_id_ = 0;
     uint64_t oldest_open_ = 0;
     std::map<uint64_t, Version> operations_;
-    std::set<uint64_t> refused_;
   };
 
   // Made if it is new. Valid until another one is made, or keep_if().

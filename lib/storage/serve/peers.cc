@@ -200,8 +200,7 @@ void Peers::submit(ServiceId to, Waiting request) {
 
 void Peers::transmit(Peer& p, Waiting request) {
   if (const uint64_t index = map_index ? map_index() : 0;
-      std::exchange(p.map_index_told, index) != index &&
-      links_.protocol(p.link) >= wire::protocol_of(wire::MessageType::map_index))
+      std::exchange(p.map_index_told, index) != index)
     links_.send(p.link, {wire::MessageType::map_index, index, {}, {}});
   wire::Message message;
   message.type = request.type;

@@ -126,7 +126,6 @@ class Primary : public std::enable_shared_from_this<Primary> {
   Space::Answer room_for(uint32_t blocks, DiskId& disk, Use use);
   // primary_write.cc
   void admit_write(ClientRequest&& request);
-  std::optional<uint64_t> newest_crc(ObjectId object, uint16_t block) const;
   bool discards_nothing(const wire::WriteRequest& request);
   bool is_held(VolumeId volume) const;
   bool is_unconfirmed(const wire::WriteRequest& request) const;

@@ -96,8 +96,7 @@ bool Primary::may_grant(const VolumeFacts& volume) {
     const Place place = context_.place(disk);
     return place.local != nullptr || context_.peers.ready(place.server);
   };
-  return context_.map().cluster.feature_level >= wire::level_of_direct_writes &&
-         counted == row_.acting.size() && has_one_writer(volume) &&
+  return counted == row_.acting.size() && has_one_writer(volume) &&
          grants_.size() < context_.tuning.grants_max && grant_last_ < grant_number_max &&
          std::ranges::all_of(row_.acting, is_reachable);
 }

@@ -69,9 +69,7 @@ bool Primary::refuse_content(ClientRequest& request) {
   if (check_shape(w.discard, w.first_block, w.block_count, w.crcs, data).empty()) {
     SP_PROBE(serve_write_garbled);
     context_.links.note_garbled(request.link);
-    // An older client does not check its own copy, and would send a wrong one for ever.
-    if (context_.links.protocol(request.link) >= wire::protocol_of(wire::MessageType::send_again))
-      status = DataStatus::garbled;
+    status = DataStatus::garbled;
   }
   reply(request, status, std::move(wrong));
   return true;

@@ -71,11 +71,6 @@ void Primary::admit_write(ClientRequest&& request) {
     uncovered = layers_->uncovered(stand, w.object.index, w.first_block, w.block_count);
   }
   const ObjectId top{stand.layer, w.object.index};
-  if (request.replaced_crc && !SP_PLANTED_BUG(serve_ignores_write_condition) &&
-      (known.was_refused(w.operation) || request.replaced_crc != newest_crc(top, w.first_block))) {
-    known.refuse(w.operation);
-    return reply(request, wire::DataStatus::changed, "the block may have changed");
-  }
   std::optional<stripe::Note> note;
   if (w.discard) {
     const Status known = note_without(top, run_of(w.first_block, w.block_count), note);
@@ -91,18 +86,6 @@ void Primary::admit_write(ClientRequest&& request) {
     send_ordered(new_note(top, *note));
   }
   order(std::move(request), stand.layer);
-}
-
-// What the block holds after all that is ordered. None: that is not known without a read.
-std::optional<uint64_t> Primary::newest_crc(ObjectId object, uint16_t block) const {
-  for (auto at = undecided_.rbegin(); at != undecided_.rend(); ++at) {
-    const wire::Prepare& ordered = (*at)->prepare;
-    const size_t index = size_t{block} - ordered.record.first_block;
-    if (ordered.record.object != object || index >= ordered.record.block_count) continue;
-    if (ordered.record.discard || !(*at)->loaded) return std::nullopt;
-    return ordered.crcs.at(index);
-  }
-  return disk_.store->crc_in_memory(object, block);
 }
 
 // Whether all blocks of a discard read as zeros already, and nothing on its way could change that.

@@ -9,24 +9,20 @@ using wire::DataStatus;
 
 namespace {
 
-// Older receivers write like hosts.
-bool is_write_of_host(Context& context, const ClientRequest& request) {
+bool is_write_of_host(const ClientRequest& request) {
   return request.is_write() && request.use != Use::incoming &&
-         request.use != Use::incoming_beside_trash &&
-         context.links.protocol(request.link) >=
-             wire::protocol_of(wire::MessageType::incoming_write);
+         request.use != Use::incoming_beside_trash;
 }
 
 // Who has attached the volume read-only may look at it, and copy it.
-std::optional<Objection> check_writer(Context& context, const ClientRequest& request,
-                                      const VolumeFacts& volume) {
+std::optional<Objection> check_writer(const ClientRequest& request, const VolumeFacts& volume) {
   if (volume.gate == map::Gate::waits)
     return Objection{DataStatus::not_ready,
                      "another site may have taken over the plan of the volume: see sp-status"};
   if (volume.gate == map::Gate::closed)
     return Objection{DataStatus::invalid,
                      "another site has taken over the plan of the volume: see sp-status"};
-  if (volume.is_being_received && is_write_of_host(context, request))
+  if (volume.is_being_received && is_write_of_host(request))
     return Objection{DataStatus::invalid, "only its transfer may write to this unfinished volume"};
   return std::nullopt;
 }
@@ -59,7 +55,7 @@ std::optional<Objection> check_sender(Context& context, const ClientRequest& req
   if (request.is_write() && row != nullptr && !row->may_write)
     return Objection{DataStatus::invalid, "the volume is attached read-only"};
   if (!volume.exists) return Objection{DataStatus::fenced, "the volume does not exist"};
-  return row != nullptr && row->may_write ? check_writer(context, request, volume) : std::nullopt;
+  return row != nullptr && row->may_write ? check_writer(request, volume) : std::nullopt;
 }
 
 std::optional<Objection> check_range(const ClientRequest& request, const VolumeFacts& volume) {

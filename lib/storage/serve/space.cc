@@ -29,17 +29,13 @@ Space::Answer Space::room(DiskId disk, const Wish& wish, io::Instant now) const 
   if (found == disks_.end() || !found->second.known) return Answer::unknown;
   const Disk& d = found->second;
   const Marks marks(d.fill.blocks_total, wish.servers);
-  const auto room_at = [&](const wire::DiskFill& fill) {
-    return fill.objects_total != 0
-               ? marks.room_for_each(fill, wish.use)
-               : room_by_older_figure(d.blocks_free, fill.blocks_total, wish.servers, wish.use);
-  };
-  uint64_t allowed = room_at(d.fill);
+  uint64_t allowed = marks.room_for_each(d.fill, wish.use);
   const bool was_filling = d.fill.blocks_used > d.fill.blocks_total / 3 * 2;
   if (was_filling && d.under_way > 0 && !d.has_answered && wish.use <= Use::growth)
     allowed = std::min(allowed, marks.reserve_for_each());
   if (allowed >= d.under_way + wish.blocks) return Answer::enough;
-  if (room_at(lasting_fill(d.fill, wish.use)) >= wish.blocks) return Answer::unknown;
+  if (marks.room_for_each(lasting_fill(d.fill, wish.use), wish.use) >= wish.blocks)
+    return Answer::unknown;
   return now - d.told_at < limits::space_known_for ? Answer::full : Answer::unknown;
 }
 

@@ -34,7 +34,7 @@ class Space {
   static Answer room_on_own(const wire::DiskFill& fill, const Wish& wish);
   Answer room(DiskId disk, const Wish& wish, io::Instant now) const;
 
-  // Of an older server, `fill` has only blocks_total. `blocks_free`: see older_figure.
+  // `blocks_free`: the growth that each server may have under way there.
   void told(DiskId disk, const wire::DiskFill& fill, uint64_t blocks_free, io::Instant now);
   void ordered(DiskId disk, uint64_t blocks);
   void ended(DiskId disk, uint64_t blocks);

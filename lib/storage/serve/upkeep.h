@@ -63,8 +63,8 @@ class Packing {
   virtual ~Packing() = default;
 
   virtual void tick() = 0;  // often
-  // Begins a pass without the usual limits. False: the feature level is too low.
-  virtual bool force() = 0;
+  // Begins a pass without the usual limits.
+  virtual void force() = 0;
   virtual bool is_forced() const = 0;  // until that pass has ended
 };
 

@@ -28,8 +28,6 @@ struct Opening {
   std::unique_ptr<disk::CipherDisk> disk;
 };
 
-// From here on no program of this cluster is too old for such a disk.
-constexpr uint32_t level_of_disk_format_3 = 9, level_of_thin_objects = 11;
 constexpr auto pause_while_in_use = std::chrono::milliseconds(200);
 // After a power loss a drive may need minutes until the kernel shows it.
 constexpr io::Duration late_drive_patience = std::chrono::minutes(10);
@@ -163,8 +161,7 @@ void ServerImpl::take_in(const std::string& path, OpenedDisk opened) {
   disk->uuid = opened.uuid;
   disk->store = std::move(opened.store);
   if (opened.device != nullptr) disk->journal = opened.device->journal();
-  if (context_.map().cluster.feature_level >= level_of_thin_objects)
-    disk->store->allow_thin_objects();
+  if (context_.map().index != 0) disk->store->allow_thin_objects();
   if (opened.superblock) {
     disk->keeper = std::make_unique<StateKeeper>(host_, context_.state_feed, *disk->store,
                                                  *opened.superblock, opened.copy);
@@ -251,10 +248,11 @@ void ServerImpl::check_disks() {
         it = primaries_.erase(it);
       }
     }
-    if (!disk->failed && context_.map().cluster.feature_level >= level_of_disk_format_3)
-      disk->store->raise_format();
-    if (context_.map().cluster.feature_level >= level_of_thin_objects)
+    // A map shows that the cluster has left the releases behind which cannot open such a disk.
+    if (context_.map().index != 0) {
+      if (!disk->failed) disk->store->raise_format();
       disk->store->allow_thin_objects();
+    }
     if (disk->failed && !failure_known(*disk) && !disk->failure_in_flight) tell_failure(*disk);
   }
   // Registered again as it was, after a connection was lost, it would be up again.
@@ -291,11 +289,9 @@ bool ServerImpl::failure_known(const LocalDisk& disk) const {
 void ServerImpl::tell_failure(LocalDisk& disk) {
   disk.failure_in_flight = true;
   const std::string why = why_useless(*disk.store->failure(), disk.id, disk.row.device);
-  map::Command command = map::DiskFailed{disk.id, options_.self.start_id, why};
   // It is tested, and comes back.
-  if (context_.map().cluster.feature_level >= map::level_of_care)
-    command =
-        map::TakeDiskOut{disk.id, options_.self.start_id, why, false, true, host_.clock.wall_ms()};
+  const map::Command command =
+      map::TakeDiskOut{disk.id, options_.self.start_id, why, false, true, host_.clock.wall_ms()};
   context_.member.command(command, [keep = disk.shared_from_this()](const Result<uint64_t>&) {
     keep->failure_in_flight = false;
   });

@@ -51,21 +51,14 @@ void ServerImpl::handle(const Links::Peer& from, wire::Message message) {
 
 void ServerImpl::answer_digest(const Links::Peer& from, const wire::Message& message) {
   constexpr io::Duration part_time = std::chrono::milliseconds(500);
-  const bool is_part = message.type == MessageType::digest_part;
-  std::optional<wire::DigestPart> body;
-  if (is_part)
-    body = wire::decode<wire::DigestPart>(message.body);
-  else if (const auto whole = wire::decode<wire::Digest>(message.body))
-    body = {whole->set, whole->disk, {}};
+  const auto body = wire::decode<wire::DigestPart>(message.body);
   if (!body) return context_.links.close(from.link);
-  const auto reply = [this, link = from.link, request = message.request,
-                      is_part](const wire::DigestPartReply& digest) {
-    if (is_part) return answer(link, request, MessageType::digest_part_reply, digest);
-    answer(link, request, MessageType::digest_reply, digest.part);
+  const auto reply = [this, link = from.link,
+                      request = message.request](const wire::DigestPartReply& digest) {
+    answer(link, request, MessageType::digest_part_reply, digest);
   };
   if (LocalDisk* const disk = context_.disk(body->disk))
-    return disk->replica(host_, body->set)
-        .digest(body->after, is_part ? std::optional(part_time) : std::nullopt, reply);
+    return disk->replica(host_, body->set).digest(body->after, part_time, reply);
   wire::DigestPartReply refusal;
   refusal.part.text = "disk " + std::to_string(body->disk) + " is not held by this server";
   reply(refusal);
@@ -148,8 +141,9 @@ void ServerImpl::start_disk_work(const Links::Peer& from, const wire::Message& m
   wire::RetrimReply reply;
   reply.is_held = disk != nullptr && context_.holds(body->disk);
   const bool packs = message.type == MessageType::pack;
-  reply.has_begun = reply.is_held && (packs ? disk->packing && disk->packing->force()
-                                            : disk->store->discard_free_space());
+  reply.has_begun =
+      reply.is_held && (packs ? disk->packing != nullptr : disk->store->discard_free_space());
+  if (reply.has_begun && packs) disk->packing->force();
   if (reply.has_begun)
     host_.log.info(packs ? "packing begins, as it was asked for"
                          : "free space is discarded, as it was asked for",
@@ -158,8 +152,7 @@ void ServerImpl::start_disk_work(const Links::Peer& from, const wire::Message& m
 }
 
 void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
-  const bool is_digest =
-      message.type == MessageType::digest || message.type == MessageType::digest_part;
+  const bool is_digest = message.type == MessageType::digest_part;
   // These look at the data of all volumes.
   if ((is_digest || message.type == MessageType::check_column) &&
       map::is_confined(map::roles_of(context_.map(), from.identity.service.node))) {
@@ -185,13 +178,6 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
     request.kind = ClientRequest::Kind::write;
     if (auto body = wire::decode<wire::WriteRequest>(message.body))
       request.write = std::move(*body), good = true;
-  } else if (message.type == MessageType::conditional_write) {
-    request.kind = ClientRequest::Kind::write;
-    if (auto body = wire::decode<wire::ConditionalWrite>(message.body)) {
-      request.write = std::move(body->write);
-      request.replaced_crc = body->replaced_crc;
-      good = request.write.block_count == 1;
-    }
   } else if (message.type == MessageType::partial_write) {
     request.kind = ClientRequest::Kind::write;
     if (auto body = wire::decode<wire::PartialWrite>(message.body)) {
@@ -254,8 +240,7 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
 void ServerImpl::note_size(const ClientRequest& request) {
   if (!request.is_write() && request.kind != ClientRequest::Kind::read) return;
   const uint32_t blocks = request.is_write() ? request.write.block_count : request.read.block_count;
-  if (small_requests_.note(request.link, blocks, request.since) &&
-      context_.links.protocol(request.link) >= wire::protocol_of(MessageType::small_requests))
+  if (small_requests_.note(request.link, blocks, request.since))
     context_.links.send(request.link, {MessageType::small_requests, 0, {}, {}});
 }
 

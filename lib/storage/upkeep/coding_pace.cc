@@ -68,9 +68,7 @@ void CodingPace::ask_ages() {
   }
   for (auto& [server, sets] : wanted) {
     context_.peers.want(server);
-    if (!context_.peers.ready(server) ||
-        context_.peers.protocol(server) < wire::protocol_of(wire::AskAges::type))
-      continue;
+    if (!context_.peers.ready(server)) continue;
     std::sort(sets.begin(), sets.end());
     for (std::span<const SetId> rest = sets; !rest.empty();) {
       const auto some = rest.first(std::min<size_t>(rest.size(), wire::aged_sets_max));

@@ -41,10 +41,6 @@ Demoter::Demoter(Context& context, DiskId disk, store::Store& store, Past& past)
 bool Demoter::tick() {
   const map::Map& map = context_.map();
   if (step_ != Step::resting || context_.now() < next_) return false;
-  if (map.cluster.feature_level < map::level_of_outdated_disks) {
-    obstacle_ = fmt::format("that needs feature level {}", map::level_of_outdated_disks);
-    return false;
-  }
   // Only such a map has every epoch that the disk has promised.
   const auto self = map.services.find(context_.self.service);
   if (self == map.services.end() || self->second.start_id != context_.self.start_id ||

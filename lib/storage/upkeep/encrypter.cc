@@ -180,7 +180,7 @@ void Encrypter::note_failure(const Error& error) {
 }
 
 void Encrypter::report(const map::DiskEncryption& known, const std::string& problem) {
-  if (is_reporting_ || context_.map().cluster.feature_level < map::level_of_encryption) return;
+  if (is_reporting_ || context_.map().index == 0) return;
   map::DiskEncryption row;
   row.disk = disk_.id;
   row.wanted = known.wanted;

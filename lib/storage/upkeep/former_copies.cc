@@ -104,12 +104,7 @@ void FormerCopies::ask(const InquiryPtr& inquiry) {
     compare(inquiry);
   };
   const ServiceId server = context_.place(inquiry->request.disk).server;
-  if (server != context_.self.service) {
-    if (!context_.peers.ready(server)) return;
-    // An older server cannot tell. Waiting for its upgrade would stop all moves from freeing space.
-    if (context_.peers.protocol(server) < wire::protocol_of(wire::ListLost::type))
-      return answered(wire::ListLostReply{.ok = true}, {});
-  }
+  if (server != context_.self.service && !context_.peers.ready(server)) return;
   context_.exchange.ask<wire::ListLost>(server, inquiry->request, {}, lifetime_.guard(answered));
 }
 

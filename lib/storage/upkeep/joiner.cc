@@ -19,8 +19,7 @@ constexpr io::Duration pause_max = std::chrono::seconds(5);
 constexpr io::Duration reserve_pause = std::chrono::seconds(1);
 constexpr io::Duration catch_up_pause = std::chrono::seconds(1);
 constexpr uint32_t catch_ups_max = 4;  // of one server at a time
-constexpr uint8_t protocol_of_catch_ups = 12;
-constexpr int object_patience = 10;  // times limits::copy_timeout; these are large
+constexpr int object_patience = 10;    // times limits::copy_timeout; these are large
 }  // namespace
 
 Joiner::Joiner(Leadership primary, DiskId disk, bool follows)
@@ -166,13 +165,7 @@ bool Joiner::has_place() const {
 void Joiner::begin() {
   Context& context = primary_.context();
   if ((follows_ && !plan_catch_up()) || !has_place()) return;
-  const Inspectable copy = inspectable(context, disk_);
-  if (copy == Inspectable::not_connected) return;
-  if (const ServiceId server = context.place(disk_).server;
-      follows_ && server != context.self.service &&
-      context.peers.protocol(server) < protocol_of_catch_ups)
-    return;
-  can_inspect_ = copy == Inspectable::yes && !SP_PLANTED_BUG(serve_rebuild_starts_over);
+  if (!can_inspect(context, disk_)) return;
   if (is_move() && !follows_) move_place_ = pace().take_place();
   ++(follows_ ? context.catch_ups : context.recoveries);
   holds_place_ = true;
@@ -190,8 +183,7 @@ void Joiner::begin() {
 
 // The copy drops its undecided records when it begins our epoch, also those that were decided.
 void Joiner::ask_undecided() {
-  if (!can_inspect_ || is_in_base() || SP_PLANTED_BUG(serve_drops_last_intact_record))
-    return ask_age();
+  if (is_in_base() || SP_PLANTED_BUG(serve_drops_last_intact_record)) return ask_age();
   inspect(primary_.context(), disk_, primary_.set(), wire::Inspection::summary, {},
           [weak = primary_.weak(), disk = disk_,
            round = round_](const Result<wire::InspectCopyReply>& reply) {
@@ -333,7 +325,7 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   const bool too_old = !cleared && own && (is_outdated || reply->complete_to < own->complete_to) &&
                        !SP_PLANTED_BUG(serve_completes_from_any_age);
   must_clear_ = too_old && (must_clear_ || reply->decided_to > primary_.decided_to());
-  compares_all_ = too_old && can_inspect_ && !must_clear_;
+  compares_all_ = too_old && !must_clear_ && !SP_PLANTED_BUG(serve_rebuild_starts_over);
   if (compares_all_) SP_PROBE(serve_copy_compared_in_full);
   if (too_old && !compares_all_) {
     SP_PROBE(serve_copy_too_old_is_cleared);
@@ -354,7 +346,7 @@ void Joiner::began(Result<wire::BeginEpochReply> reply, bool cleared) {
   step_ = Step::sending;
   moved_ = primary_.context().now();
   // If the disk is still too full, the round ends before live writes can fill it further.
-  if (refused_ && !is_freeing_ && can_inspect_ && !cleared) {
+  if (refused_ && !is_freeing_ && !cleared) {
     objects_ = {*std::exchange(refused_, std::nullopt)};
     ++objects_all_;
   }

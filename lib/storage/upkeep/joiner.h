@@ -137,7 +137,7 @@ class Joiner {
   Step step_ = Step::resting;
   uint32_t round_ = 0;
   bool cleared_ = false;  // the copy had nothing when it began
-  bool can_inspect_ = false, compares_all_ = false, is_listing_ = false;
+  bool compares_all_ = false, is_listing_ = false;
   bool must_clear_ = false;  // in the next round
   bool is_freeing_ = false;
   bool replaces_old_copy_ = false;              // from its SourceCheck on, also over retries

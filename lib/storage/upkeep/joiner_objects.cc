@@ -118,7 +118,7 @@ void Joiner::all_sent() {
 }
 
 void Joiner::start_object(ObjectId object) {
-  if (!can_inspect_ || cleared_) return compare_object(object, {});
+  if (cleared_ || SP_PLANTED_BUG(serve_rebuild_starts_over)) return compare_object(object, {});
   inspect(primary_.context(), disk_, primary_.set(), wire::Inspection::blocks, object,
           [weak = primary_.weak(), disk = disk_, round = round_,
            object](Result<wire::InspectCopyReply> reply) {

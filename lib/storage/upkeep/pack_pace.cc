@@ -32,10 +32,8 @@ PackPace::PackPace(Context& context, LocalDisk& disk)
       pause_end_(credited_),
       rest_(context.host.reactor) {}
 
-bool PackPace::force() {
-  if (context_.map().cluster.feature_level < level_of_packing) return false;
+void PackPace::force() {
   if (force_ == Force::no) force_ = Force::asked;
-  return true;
 }
 
 bool PackPace::has_rested(io::Instant now) const {
@@ -62,8 +60,7 @@ bool PackPace::is_due(io::Instant now) {
   const uint64_t calls = disk_.store->pack_counts().calls;
   if (std::exchange(calls_at_tick_, calls) != calls) idle_since_ = now;
   if (is_forced()) return true;
-  return tuning.packs && context_.map().cluster.feature_level >= level_of_packing &&
-         has_rested(now) && now >= pause_end_ && credit_blocks_ > 0;
+  return tuning.packs && has_rested(now) && now >= pause_end_ && credit_blocks_ > 0;
 }
 
 void PackPace::tick() {

@@ -10,15 +10,12 @@
 
 namespace sp::upkeep {
 
-// An older program would replay many moves slowly, so a cluster that can go back has none.
-constexpr uint32_t level_of_packing = 10;
-
 class PackPace final : public Packing {
  public:
   PackPace(Context& context, LocalDisk& disk);
 
   void tick() override;
-  bool force() override;
+  void force() override;
   bool is_forced() const override { return force_ != Force::no; }
 
  private:
