@@ -12,7 +12,6 @@ using namespace sp;
 
 int main(int argc, char** argv) {
   vcctl::Values v;
-  bool multicluster = false;
   cli::Options options(
       "sp-vcctl", "Take and delete recovery points of virtual machines according to policies.");
   cli::Remote remote(options, cli::Remote::Reach::own_cluster);
@@ -50,8 +49,7 @@ int main(int argc, char** argv) {
       .check([&] { return vcctl::check_config_words(v); });
   verb("status", "List all virtual machines and single volumes, or the recovery points of one.",
        vcctl::status)
-      .optional_argument("ENTITY", v.entity, entity)
-      .flag("-M,--multicluster", multicluster, "Has no effect; accepted for existing scripts.");
+      .optional_argument("ENTITY", v.entity, entity);
   verb("plan", "Show which recovery points the next run will take, keep and delete.", vcctl::plan)
       .optional_argument("ENTITY", v.entity, entity)
       .number("--days", 1, 36'500, v.days,

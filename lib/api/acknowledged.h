@@ -4,8 +4,7 @@
 // more media error. Nothing that says that data is not served or lacks a copy can be acknowledged:
 // a rolling upgrade waits for exactly those to end.
 //
-// They are kept in a bucket of the key-value store. So sp-status can make and read them by itself,
-// while the active management service is of a version that knows nothing of them. Pure.
+// They are kept in a bucket of the key-value store. Pure.
 #pragma once
 #include <cstdint>
 #include <map>

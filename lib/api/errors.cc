@@ -1,6 +1,5 @@
 #include "api/errors.h"
 
-#include "api/released_errors.h"
 #include "api/value.h"
 
 namespace sp::api {
@@ -90,11 +89,8 @@ Reason reason_of_word(std::string_view word) {
 Error received_error(std::string_view name, std::string description, Reason sent) {
   const ErrorKind* const kind = error_kind(name);
   Error error(kind != nullptr ? kind->code : Code::failed, std::move(description));
-  Reason reason = sent != Reason::none ? sent : reason_of_released(error);
-  // The first release refuses MultiCluster/ under a name that it also uses for other faults.
-  if (kind != nullptr && kind->reason != Reason::none && reason != Reason::no_multi_cluster)
-    reason = kind->reason;
-  return std::move(error).because(reason);
+  return std::move(error).because(kind != nullptr && kind->reason != Reason::none ? kind->reason
+                                                                                  : sent);
 }
 
 std::string error_body(const ErrorKind& kind, std::string_view description,

@@ -1,6 +1,5 @@
-// The only place that reads a meaning from the text of an error. It is for senders that give no
-// Reason: services of version 0.2.0 or older, and the beacons, whose refusals carry only a code and
-// a text. Pure.
+// The only place that reads a meaning from the text of an error. It is for the refusals of the
+// beacons, which carry only a code and a text. Pure.
 #pragma once
 #include "platform/base/reason.h"
 

@@ -39,7 +39,7 @@ namespace as {
 
 // It may be missing, and is not written if it is zero, false or empty.
 inline constexpr Rule optional{1U << 0};
-// It is always written, but an older release may leave it out.
+// It is always written, but the previous release may leave it out.
 inline constexpr Rule newer{1U << 1};
 
 // Routing in a system of clusters. Each member that names a volume or snapshot needs one of these.

@@ -30,7 +30,7 @@ std::optional<map::Command> Monitor::tick(const map::Map& map) {
   next_look_ = now + look_interval;
   const Health health = store_.health();
   log_news(health);
-  if (!health.has_tried || map.cluster.feature_level < map::level_of_authors) return std::nullopt;
+  if (!health.has_tried) return std::nullopt;
   const auto found = map.audit_losses.find(self_);
   const map::AuditLoss told = found == map.audit_losses.end() ? map::AuditLoss() : found->second;
   const bool fails = !health.why.empty();

@@ -27,9 +27,9 @@ struct ListedVolume {
     v("tags", tags);
     v("creationTimestamp", created_s);
     v("targetDeleteDate", delete_at_s, as::optional);
-    v("iops", iops, as::newer);
-    v("bw", bandwidth, as::newer);
-    v("limitType", limit_type, as::newer);
+    v("iops", iops);
+    v("bw", bandwidth);
+    v("limitType", limit_type);
     v("guaranteedIops", guaranteed_iops, as::optional);
     v("olderThanLoss", older_than_loss, as::optional);
     v("standsOnLoss", stands_on_loss, as::optional);

@@ -54,8 +54,14 @@ Status check_hook_file(const std::string& path) {
   return {};
 }
 
-int interface_of_hook(const std::string& path) {
-  return head_of_hook(path).find("sp-dr-hook: 2") == std::string::npos ? 1 : 2;
+Status check_hook_interface(const std::string& path) {
+  const std::string head = head_of_hook(path);
+  if (head.empty() || head.find("sp-dr-hook: 2") != std::string::npos) return {};
+  return Error(
+      Code::invalid,
+      fmt::format("the hook {} does not declare its interface: give it the action 'ready', "
+                  "exit code 90 and the comment 'sp-dr-hook: 2', as HOOKS in sp-dr(8) says",
+                  path));
 }
 
 size_t at_once_of_hook(const std::string& path) {

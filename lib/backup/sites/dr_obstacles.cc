@@ -97,16 +97,11 @@ std::string printable_objection(const api::Value& value) {
 Task<Result<Objections>> collect_objections(Caller& caller, std::vector<std::string> questions) {
   Objections heard;
   for (; !questions.empty(); questions.pop_back()) {
-    SP_AWAIT_VALUE(const Result<api::Value> answer, caller.link().ask(questions.back()));
-    // A site of version 0.2.0 does not know the verb.
-    if (!answer.ok() && answer.error().code() == Code::invalid)
-      co_return Objections{
-          .remarks = {"it cannot be asked for obstacles: run 'sp-dr check' there"}};
-    if (!answer.ok()) co_return answer.error();
+    SP_AWAIT(const api::Value answer, caller.link().ask(questions.back()));
     for (const auto& [key, list] : objection_kinds)
-      for (const api::Value& value : (*answer)[key].elements())
+      for (const api::Value& value : answer[key].elements())
         (heard.*list).push_back(printable_objection(value));
-    if (heard.untried_hook.empty()) heard.untried_hook = printable_objection((*answer)["untried"]);
+    if (heard.untried_hook.empty()) heard.untried_hook = printable_objection(answer["untried"]);
   }
   co_return std::move(heard);
 }

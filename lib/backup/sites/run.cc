@@ -66,7 +66,6 @@ class Run {
   std::map<std::string, io::Instant> given_up_;  // of those, what was tried and when last
   std::set<std::string> wished_;
   std::set<VolumeId> endings_told_;
-  bool site_hears_endings_ = true;  // one of version 0.1.0 does not
   bool plan_again_ = false, survey_again_ = false;
   io::Instant next_survey_;
   Report report_;
@@ -193,15 +192,12 @@ void Run::take_tags(std::map<VolumeId, Pairs> changes) {
 }
 
 Task<> Run::tell_ending(Ending ending) {
-  if (!site_hears_endings_ || !endings_told_.insert(ending.snapshot).second) co_return;
+  if (!endings_told_.insert(ending.snapshot).second) co_return;
   SP_AWAIT_VALUE(const auto told,
                  caller_.ask("ended", ending.identity, fmt::format(R"("gone":{})", ending.gone)));
-  if (told.ok()) {
-    const Pairs tag{{Ending::told_tag(caller_.site().name), ending.told_value()}};
-    SP_AWAIT_DONE(noted(home_.tag_snapshot(ending.snapshot, tag)));
-  } else if (told.error().code() == Code::invalid) {
-    site_hears_endings_ = false;
-  }
+  if (!told.ok()) co_return;
+  const Pairs tag{{Ending::told_tag(caller_.site().name), ending.told_value()}};
+  SP_AWAIT_DONE(noted(home_.tag_snapshot(ending.snapshot, tag)));
 }
 
 bool Run::is_meant(const Shipment& shipment) const {

@@ -12,8 +12,6 @@ namespace sp::stores {
 namespace {
 
 constexpr size_t record_lines_max = 20;
-// An older program deletes points without counting them.
-constexpr uint32_t level_of_counted_points = 11;
 
 bool tells_loss(const std::string& line) { return line.ends_with("(lost)"); }
 
@@ -91,7 +89,6 @@ Task<Status> record_loss(sites::Home& home, std::string store, LocalPoint local)
 }
 
 Task<Status> count_points(sites::Home& home, std::string store, Index& index, size_t leaving) {
-  if (home.map().cluster.feature_level < level_of_counted_points) co_return {};
   const std::string key = care::store_state_key(store, "count");
   SP_AWAIT(sites::Pairs states, home.read_bucket(care::store_state_bucket));
   const Census before = parse_census(states[key]);

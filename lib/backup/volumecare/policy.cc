@@ -191,17 +191,6 @@ Result<Config> parse_config(std::string_view text, std::string_view file) {
   return config;
 }
 
-Status check_level(const Config& config, uint32_t feature_level) {
-  for (const auto& [name, policy] : config.policies)
-    if (feature_level < level_of_tiers && !(policy.tier.empty() && policy.freeze.empty()))
-      return Error(Code::refused,
-                   fmt::format("[policy:{}]: the key {} needs feature level {}, and the cluster "
-                               "has {}: upgrade all nodes, then run 'sp-node raise-level {}'",
-                               name, policy.tier.empty() ? "freeze" : "tier", level_of_tiers,
-                               feature_level, level_of_tiers));
-  return {};
-}
-
 bool is_hook_name(std::string_view name) {
   std::string plain(name);
   std::ranges::replace(plain, '.', '_');

@@ -16,8 +16,6 @@ namespace sp::care {
 // Where the file is in the key-value store.
 constexpr char config_bucket[] = "volumecare", config_key[] = "config";
 constexpr char no_policy[] = "no";  // is always there, and takes nothing
-// Older programs refuse the keys of tiers and hooks, and put moved points in the wrong order.
-constexpr uint32_t level_of_tiers = 11;
 constexpr int64_t freeze_timeout_s_default = 30;
 
 struct Rules {
@@ -54,8 +52,6 @@ struct Config {
 
 // Code::invalid: all faults, each with `file` and its line.
 Result<Config> parse_config(std::string_view text, std::string_view file);
-// Code::refused: the cluster has too low a feature level for these policies.
-Status check_level(const Config& config, uint32_t feature_level);
 // No command and no path: whoever may write the policies must not get a shell by that.
 bool is_hook_name(std::string_view name);
 // Settings that are valid, throw points away, and are hardly meant.

@@ -73,12 +73,6 @@ Task<Result<std::string>> Restorer::clone(care::Row snapshot, std::string name, 
           "volume {} is restored on template '{}', and not on '{}' ({}); see 'sp-volume move'",
           made->name, snapshot.template_name, home, why));
   }
-  if (!made.ok() && made.error().reason() == Reason::level_too_low && !create.limits.empty()) {
-    session_.warn(fmt::format("{} is restored without its limits: they need a higher feature level",
-                              snapshot.name));
-    create.limits = {};
-    SP_AWAIT_VALUE(made, session_.client.call(create));
-  }
   if (!made.ok()) co_return made.error();
   co_return made->global_id;
 }

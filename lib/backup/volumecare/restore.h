@@ -1,7 +1,7 @@
 // Restorer: creates volumes from the snapshots of recovery points, with their owners and limits.
 //
 // The data matter most. A volume whose tenant is not here is created without one, and keeps its
-// owner in a tag. Limits of a higher feature level are left out. Both cause a warning.
+// owner in a tag. That causes a warning.
 // Thread rule: that of the Session. The Estate outlives it, and it outlives its tasks.
 #pragma once
 #include <map>

@@ -1,6 +1,5 @@
 // Run: what the timer starts. Under the lock it takes the points that are due, looks again, and
-// deletes what retention leaves over. It keeps no state: one that ends anywhere leaves at most,
-// below feature level 8, a point that lacks snapshots, which the next one deletes.
+// deletes what retention leaves over. It keeps no state, so it may end anywhere.
 //
 // A point stays whose snapshots, or the policies or sites, have changed since the run looked.
 // What a newer point displaces is deleted for good. Everything else goes by the trash.

@@ -10,7 +10,6 @@
 namespace sp::care {
 
 constexpr char stores_bucket[] = "sp-stores";
-constexpr uint32_t stores_feature_level = 10;
 
 struct StoreConfig {
   std::string name{};

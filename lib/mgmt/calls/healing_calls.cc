@@ -33,14 +33,13 @@ void put_verdict(Json& json, std::string_view name, const HealingVerdict& verdic
 
 Reply healing_show(Context& context) {
   const map::Map& map = context.map();
-  const bool has_level = map.cluster.feature_level >= map::level_of_healing;
   const io::Instant now = context.host().clock.now();
   const HealingWatch& watch = context.core().shared<HealingWatch>();
   Json json;
-  json.begin_object().put_boolean("healing", has_level && !map.cluster.healing_off);
+  json.begin_object().put_boolean("healing", !map.cluster.healing_off);
   json.put_number("afterSeconds", map::heal_after_s(map.cluster));
   json.put_number("moveRate", map::move_rate(map.cluster));
-  json.put_boolean("splitting", has_level && !map.cluster.splitting_off);
+  json.put_boolean("splitting", !map.cluster.splitting_off);
   put_verdict(json, "down", judge_healing(map, watch, now, context.time_ms()));
   put_verdict(json, "back", judge_return(map, watch, now));
   std::vector<DiskId> healed;
@@ -56,12 +55,6 @@ Reply healing_set(Context& context, SpHealingSet request) {
   if (request.splitting) command.splitting_off = !*request.splitting;
   command.heal_after_s = request.after_s;
   command.move_bytes_per_second = request.move_rate;
-  if (context.map().cluster.feature_level < map::level_of_healing)
-    return context.explain(
-        Error(Code::refused,
-              "SetHealing needs feature level 9: upgrade all nodes, then 'sp-node raise-level'. "
-              "Its options --no-healing and --no-splitting keep them off from the start")
-            .because(Reason::level_too_low));
   return context.commit(command);
 }
 

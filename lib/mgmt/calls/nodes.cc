@@ -9,7 +9,6 @@
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls/arguments.h"
 #include "mgmt/calls/node_key_calls.h"
-#include "mgmt/planning/settings.h"
 #include "mgmt/system/member_levels.h"
 #include "platform/base/client_id.h"
 
@@ -115,13 +114,8 @@ Reply node_set_voting(Context& context, SpNodeSetVoting request, Fields& faults)
 Reply feature_level_raise(Context& context, SpFeatureLevelRaise request, Fields& faults) {
   const map::RaiseFeatureLevel command{request.level, !request.healing.value_or(true),
                                        !request.splitting.value_or(true)};
-  if (const uint32_t needed = map::feature_level_of(command); needed > request.level)
-    faults.fault(
-        fmt::format("to keep healing or splitting off, raise the level to {} or higher", needed));
   SP_CO_CHECK(faults.finish());
   SP_AWAIT_CHECK(check_members_follow(context, request.level));
-  const Pairs past = careful_past_to_keep(context.map(), request.level);
-  if (!past.empty()) SP_AWAIT_CHECK(context.put_pairs(settings_bucket, past));
   SP_AWAIT(const Context::Proposed raised, context.try_propose(command));
   if (!raised.refusal) co_return context.ok();
   const Error& refusal = *raised.refusal;

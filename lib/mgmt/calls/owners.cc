@@ -103,7 +103,6 @@ std::string_view any_use(const map::Map& map, VolumeId id) {
 }  // namespace
 
 Task<Result<uint32_t>> choose_generation(Context& context, std::string tenant) {
-  if (context.map().cluster.feature_level < map::level_of_owners) co_return 0U;
   SP_AWAIT(const auto answers, ask_all_peers(context, TenantStep{tenant}));
   uint32_t generation = generation_here(context.map(), tenant);
   for (const auto& [id, answer] : answers)
@@ -122,7 +121,7 @@ Task<Status> check_unused_elsewhere(Context& context, std::string tenant) {
   SP_AWAIT(const auto answers, ask_all_peers(context, TenantStep{tenant}));
   const map::Map& map = context.map();
   for (const auto& [id, answer] : answers) {
-    // From feature level 10 on, the generation protects what a silent member has.
+    // The generation protects what a silent member has.
     if (!answer.ok())
       context.note(fmt::format("'{}' was not checked for its volumes", member_name(map, id)));
     else if (!answer->volume.empty() &&

@@ -172,8 +172,7 @@ Reply volume_overview(Context& context, SpVolumeOverview request) {
   Json json;
   put_listed(json.begin_object(), map, VolumeFacts(map), volume);
   put_limits(json, volume.limits);
-  const bool has_trash = map.cluster.feature_level >= map::level_of_trash;
-  json.key("keepDeletedSeconds").number(has_trash ? context.keep_deleted().count() / 1000 : 0);
+  json.key("keepDeletedSeconds").number(context.keep_deleted().count() / 1000);
   if (const auto group = map.groups.find(volume.group); group != map.groups.end())
     json.put_number("replication", group->second.copies);
   const VolumeId key = map::export_key(map, volume.id);

@@ -1,5 +1,4 @@
-// Changes by programs that have looked some time before, such as VolumeCare. Below feature level 8
-// only this service's map is held to what they have seen.
+// Changes by programs that have looked some time before, such as VolumeCare.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -15,10 +14,6 @@
 namespace sp::mgmt {
 
 namespace {
-
-bool agrees_on_premises(const map::Map& map) {
-  return map.cluster.feature_level >= map::level_of_premises;
-}
 
 Result<map::Seen> read_seen(Context& context, const Value& element) {
   Fields faults(element);
@@ -57,30 +52,22 @@ Result<map::PurgeVolumes> purge_command(Context& context, const SpPurge& request
 
 Reply volumes_purge(Context& context, SpPurge request) {
   SP_CO_TRY(map::PurgeVolumes purge, purge_command(context, request));
-  std::vector<map::Seen>& left = purge.premise.volumes;
-  for (const map::Seen& seen : left) {
+  for (const map::Seen& seen : purge.premise.volumes) {
     const VolumeId id = seen.volume;
     if (user_of(context.map(), id) == nullptr && !context.map().moves.contains(id)) continue;
     SP_AWAIT_CHECK(wait_until_detached(context, id));
     SP_AWAIT_CHECK(end_move_for_deletion(context, id));
   }
-  uint64_t index = 0;
-  while (!left.empty()) {
-    // So that the map has the changes that this service has made.
-    SP_AWAIT_DONE(context.take_turn());
-    const map::Map& map = context.map();
-    const Status holds = map::check_premise(map, purge.premise);
-    if (!holds.ok()) co_return context.explain(holds.error());
-    const bool all = agrees_on_premises(map);
-    const map::Command command = all ? map::Command(purge) : map::DeleteVolume{left.back().volume};
-    std::vector<std::string> names;
-    do {
-      names.push_back(shown_name(map, map.volumes.at(left.back().volume)));
-      left.pop_back();
-    } while (all && !left.empty());
-    SP_AWAIT(index, context.propose(command));
-    for (const std::string& name : names) log_deletion(context, name, !purge.for_good);
-  }
+  if (purge.premise.volumes.empty()) co_return context.ok();
+  // So that the map has the changes that this service has made.
+  SP_AWAIT_DONE(context.take_turn());
+  const Status holds = map::check_premise(context.map(), purge.premise);
+  if (!holds.ok()) co_return context.explain(holds.error());
+  std::vector<std::string> names;
+  for (const map::Seen& seen : purge.premise.volumes)
+    names.push_back(shown_name(context.map(), context.map().volumes.at(seen.volume)));
+  SP_AWAIT(const uint64_t index, context.propose(purge));
+  for (const std::string& name : names) log_deletion(context, name, !purge.for_good);
   SP_AWAIT_CHECK(context.confirm(index));
   co_return context.ok();
 }
@@ -96,9 +83,7 @@ Reply snapshot_redate(Context& context, SpSnapshotRedate request, Fields& faults
   if (expiry.is_expiring(seen.volume))
     co_return Error(Code::refused, "the snapshot is being deleted: its time has come");
   const io::AtExit kept = expiry.keep(seen.volume);
-  if (agrees_on_premises(context.map()))
-    SP_AWAIT_RETURN(context.commit(map::RedateSnapshot{seen, request.delete_at_s}));
-  SP_AWAIT_RETURN(context.commit(map::UpdateSnapshot{seen.volume, request.delete_at_s}));
+  SP_AWAIT_RETURN(context.commit(map::RedateSnapshot{seen, request.delete_at_s}));
 }
 
 }  // namespace

@@ -14,17 +14,14 @@ namespace sp::mgmt {
 namespace {
 
 Status check_work_begun(DiskId disk, wire::MessageType work, const Result<wire::Message>& message) {
-  if (!message.ok()) {
-    const bool is_older = message.error().code() == Code::refused;
-    return error_named(is_older ? names::not_supported : names::try_again,
+  if (!message.ok())
+    return error_named(names::try_again,
                        fmt::format("disk {}: {}", disk, message.error().message()));
-  }
   const auto reply = wire::decode<wire::RetrimReply>(message->body);
   if (!reply || !reply->is_held)
     return Error(Code::transient, fmt::format("disk {} is not at its server now", disk));
   if (!reply->has_begun && work == wire::MessageType::pack)
-    return error_named(names::not_supported,
-                       "packing needs feature level 10; sp-upgrade(7) says how to raise it");
+    return error_named(names::try_again, fmt::format("disk {} cannot be packed now", disk));
   if (!reply->has_begun)
     return error_named(names::not_supported,
                        fmt::format("disk {} takes no discards: it is a file, or its drive has no "
@@ -90,9 +87,6 @@ Reply disk_journal(Context& context, api::SpDiskJournal request, Fields& faults)
       (!request.path.empty() && !io::file_below(request.path).starts_with('/')))
     faults.fault("path must be an absolute path of at most 255 bytes, or empty");
   SP_CO_CHECK(faults.finish());
-  if (context.map().cluster.feature_level < wire::level_of_journals)
-    co_return error_named(names::not_supported,
-                          "journals need feature level 11; sp-upgrade(7) says how to raise it");
   const wire::Message message{
       wire::MessageType::set_journal, 0, wire::encode(wire::SetJournal{id, request.path}), {}};
   SP_AWAIT(const Answered answer, ask_server_of(context, id, message));

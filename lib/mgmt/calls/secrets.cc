@@ -39,11 +39,6 @@ Reply show_secrets(Context& context) {
 // Sealing must not shut out a host that logs in today.
 Status check_ready_for_sealing(Context& context, const map::SecretKey& key) {
   const map::Map& map = context.map();
-  if (map.cluster.feature_level < map::level_of_sealing)
-    return Error(
-               Code::refused,
-               "sealed secrets need feature level 9: upgrade all nodes, then 'sp-node raise-level'")
-        .because(Reason::level_too_low);
   for (const auto& [id, service] : map.services) {
     if (!service.up || (id.kind != ServiceKind::mgmt && !map::protocol_of(service))) continue;
     if (wire::enrolled_keys(map, id.node).empty() || !map.node_keys.at(id.node).keyless.empty())

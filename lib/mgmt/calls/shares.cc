@@ -124,7 +124,6 @@ Reply share_create(Context& context, SpShareCreate request, Fields& faults) {
     row.options[map::share_option::file_system] = request.file_system;
   if (request.erase) row.options[map::share_option::erase] = "yes";
   SP_TRY(const map::Volume* const volume, context.volume(request.volume));
-  // Both exist only from feature level 9 on, at which every node knows the option.
   const bool needs_trust = context.map().cluster.node_keys_required || !volume->tenant.empty();
   if (needs_trust && !request.trust_content && !request.erase)
     row.options[map::share_option::only_empty] = "yes";

@@ -212,13 +212,11 @@ map::Command revert_command(Context& context, const map::Volume& volume,
   const bool apart = volume.root != snapshot.root || volume.group != snapshot.group;
   const bool moves = map.moves.contains(volume.id);
   // A revert to a lower tier begins a move. VolumeCare must be able to undo or repeat that revert.
-  const bool is_by_care = volume.tags.contains(care::tag::reverting) &&
-                          map.cluster.feature_level >= care::level_of_tiers;
+  const bool is_by_care = volume.tags.contains(care::tag::reverting);
   const bool across = context.careful()
                           ? (moves ? is_by_care : apart) && is_snapshot_of(map, snapshot, volume)
                           : apart || moves;
-  if (across && map.cluster.feature_level >= map::level_of_clouds)
-    return map::RevertAcross{volume.id, snapshot.id, context.time_ms()};
+  if (across) return map::RevertAcross{volume.id, snapshot.id, context.time_ms()};
   return map::RevertVolume{volume.id, snapshot.id};
 }
 

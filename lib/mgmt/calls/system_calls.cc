@@ -36,11 +36,6 @@ Task<Status> change_members(Context& context, bool is_dry_run, NextList next) {
 }
 
 Result<map::MemberCard> usable_card(Context& context) {
-  if (context.map().cluster.feature_level < map::level_of_systems)
-    return Error(Code::refused, fmt::format("a member of a system needs feature level {}: upgrade "
-                                            "all nodes, and run 'sp-node raise-level'",
-                                            map::level_of_systems))
-        .because(Reason::level_too_low);
   map::MemberCard card = own_card(context.map());
   const NodeId node = context.core().options.self.node;
   if (!context.core().options.access.links ||

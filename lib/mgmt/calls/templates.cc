@@ -178,9 +178,6 @@ Reply template_create(Context& context, VolumeTemplateCreate request, Fields& fa
   put.set_count = request.disk_sets;
   apply_template_settings(request.settings, context.map(), put.row, faults);
   SP_CO_CHECK(faults.finish());
-  // The beacons check this too, but only from feature level 9 on.
-  if (!context.map().templates.contains(put.row.name))
-    SP_CO_CHECK(map::check_first_placement(context.map(), put.row));
   SP_AWAIT_RETURN(context.commit_and_confirm(put));
 }
 
@@ -194,20 +191,12 @@ Reply template_update(Context& context, VolumeTemplateUpdate request, Fields& fa
   // Placement always follows the template.
   const bool alone = faults.object().members().size() == 1 && !context.careful();
   const bool limit_volumes = request.propagate && (!request.settings.limits.empty() || alone);
-  const uint32_t level = context.map().cluster.feature_level;
-  if (limit_volumes && level < map::level_of_moves)
-    faults.fault(
-        fmt::format("propagate: limits of all volumes of a template need feature level "
-                    "{}; this cluster has {}",
-                    map::level_of_moves, level));
   if (after.copies != before.copies)
     faults.fault(
         "replication of a template that has disk sets cannot change; create another template");
   SP_CO_CHECK(faults.finish());
   if (!is_placed_alike(before, after))
     SP_AWAIT_CHECK(check_space(context, check_of_placing(before.name, after, request.force)));
-  if (level < 2)
-    SP_AWAIT_RETURN(context.commit_and_confirm(map::PutTemplate{after, 0, false, before.name}));
   // A service that was replaced may still get its change agreed, after one that its successor
   // made: what that one set must not be put back.
   const map::ChangeTemplate change{before, after};

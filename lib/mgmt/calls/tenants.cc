@@ -209,11 +209,7 @@ Reply volume_set_tenant(Context& context, SpVolumeSetTenant request) {
   SP_AWAIT_CHECK(context.propose(map::SetVolumeTenant{id, tenant}));
   SP_AWAIT_DONE(
       tell_safeguard(context, SafeguardEvent::warned, warnings_text(change, safeguards.warnings)));
-  if (!has_tag || context.map().cluster.feature_level >= map::level_of_owners)
-    co_return context.ok();
-  map::UpdateVolume untag{.volume = id};
-  untag.tags[map::owner_tag] = "";
-  SP_AWAIT_RETURN(context.commit(untag));
+  co_return context.ok();
 }
 
 }  // namespace

@@ -244,8 +244,7 @@ Reply volumes_deleted(Context& context) {
 
 map::Command deletion_of(Context& context, VolumeId id, bool at_once) {
   const auto kept = context.keep_deleted();
-  const bool may = context.map().cluster.feature_level >= map::level_of_trash;
-  if (at_once || !may || kept.count() == 0) return map::DeleteVolume{id};
+  if (at_once || kept.count() == 0) return map::DeleteVolume{id};
   const int64_t now_ms = context.member().time().now_ms;
   return map::TrashVolume{id, context.time_ms(), now_ms > 0 ? now_ms + kept.count() : 0};
 }

@@ -88,10 +88,6 @@ std::string home_of_clone(Context& context, const VolumeCreate& request, const m
   if (!map.templates.contains(home))
     faults.missing(fmt::format("template '{}', which the tag {} of '{}' names, does not exist",
                                home, template_tag, shown_name(map, source)));
-  const uint32_t needed = request.name.empty() ? map::level_of_clouds : map::level_of_moves;
-  if (map.cluster.feature_level < needed)
-    faults.fault(fmt::format("template: another one than '{}' needs feature level {}",
-                             source.template_name, needed));
   return home;
 }
 
@@ -159,17 +155,6 @@ map::CloneVolume clone_of(Fields& faults, const map::Map& map, const VolumeCreat
   if (request.size && *request.size < source.size_bytes)
     faults.fault(fmt::format("size: at least that of '{}', which is {}", shown_name(map, source),
                              source.size_bytes));
-  // Before, 0 in the command stood for those of the snapshot.
-  const bool any_limits = map.cluster.feature_level >= map::level_of_moves;
-  for (const auto& [key, wanted, is] :
-       {std::tuple{"iops", request.limits.iops, source.limits.iops},
-        std::tuple{"bw", request.limits.bandwidth, source.limits.bytes_per_second}}) {
-    if (!any_limits && wanted == Fields::Limit{} && is != 0)
-      faults.fault(
-          fmt::format("{}: the volume begins with the limit of '{}', {}; give another, or "
-                      "lift it afterwards (VolumeUpdate)",
-                      key, shown_name(map, source), is));
-  }
   const Schema::Tags tags = tags_of_clone(request.tags, source);
   return {.snapshot = source.id,
           .name = request.name,

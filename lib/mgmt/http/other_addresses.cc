@@ -28,7 +28,7 @@ void OtherAddresses::look() {
   for (const io::Address& address : configured_) serve(address.host);
   const map::Map& map = view_.map();
   const auto node = map.nodes.find(node_);
-  if (node == map.nodes.end() || map.cluster.feature_level < map::level_of_networks) return;
+  if (node == map.nodes.end()) return;
   for (const std::string& ip : map::ips_of(node->second)) serve(ip);
 }
 

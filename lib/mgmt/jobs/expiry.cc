@@ -33,7 +33,6 @@ bool is_due(const map::Map& map, const map::Lineage& snapshot, int64_t now_s,
 
 // Where the last volume can be had back the snapshot can, too: it comes with that.
 map::Command deletion(const map::Map& map, VolumeId snapshot, int64_t now_ms) {
-  if (map.cluster.feature_level < map::level_of_premises) return map::DeleteVolume{snapshot};
   const map::Seen seen = map::seen_of(map, snapshot);
   return map::PurgeVolumes{{{seen}, {}}, !seen.needed, now_ms, 0};
 }

@@ -132,12 +132,10 @@ Task<Status> watch_disks(Job& job) {
   }
 }
 
-bool may_heal(Core& core) { return core.map().cluster.feature_level >= map::level_of_healing; }
-
 }  // namespace
 
 JobSpec healing_job() {
-  return {.name = "healing", .run = watch_disks, .also_when_inactive = true, .has_work = may_heal};
+  return {.name = "healing", .run = watch_disks, .also_when_inactive = true};
 }
 
 }  // namespace sp::mgmt

@@ -82,15 +82,10 @@ Task<Status> split_disk_sets(Job& job) {
   }
 }
 
-bool may_split(Core& core) { return core.map().cluster.feature_level >= map::level_of_splits; }
-
 }  // namespace
 
 JobSpec splitting_job() {
-  return {.name = "splitting",
-          .run = split_disk_sets,
-          .interval = split_step_pause,
-          .has_work = may_split};
+  return {.name = "splitting", .run = split_disk_sets, .interval = split_step_pause};
 }
 
 }  // namespace sp::mgmt

@@ -236,13 +236,9 @@ Task<Status> MoveEngine::check_space() {
 // may have the newer content of the same blocks.
 Status MoveEngine::check_current(GroupId source, int64_t started_ms) const {
   if (!map::serves_outdated_since(map(), source, started_ms)) return {};
-  const bool keeps_copy = map().cluster.feature_level >= map::level_of_systems;
-  return Error(
-      Code::damaged,
-      std::string("the source serves an outdated copy, and the copy of the move may be newer: ") +
-          (keeps_copy ? "cancel the move to get that copy as a snapshot"
-                      : "raise the feature level to 9 before you cancel the move, or that copy is "
-                        "deleted"));
+  return Error(Code::damaged,
+               "the source serves an outdated copy, and the copy of the move may be newer: "
+               "cancel the move to get that copy as a snapshot");
 }
 
 Task<Status> MoveEngine::propose(map::Command command) {

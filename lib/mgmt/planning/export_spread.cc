@@ -137,18 +137,12 @@ Pairs pins_to_delete(const map::Map& map, bool all) {
   return deletions;
 }
 
-// A management service of an earlier release would move an export without pinning it.
 bool may_spread_exports(const map::Map& map) {
   const Pairs& settings = pairs_of(map, settings_bucket);
   if (const auto setting = settings.find(spreading_key);
       setting != settings.end() && setting->second == "off")
     return false;
-  std::set<std::string_view> releases;
-  for (const auto& [id, service] : map.services)
-    if (service.up && !service.version.empty() &&
-        (id.kind == ServiceKind::mgmt || map::protocol_of(service)))
-      releases.insert(service.version);
-  return releases.size() <= 1 && map.maintenance.empty();
+  return map.maintenance.empty();
 }
 
 std::optional<map::ExportMove> next_export_move(const map::Map& map, const std::string& group,

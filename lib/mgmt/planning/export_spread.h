@@ -1,7 +1,7 @@
 // Which export moves next, so that exports return to services that were down (sp-targets(7)). Pure.
 //
 // A *pin* records the service that an administrator has chosen for an export. Pins are in the
-// key-value store, so they need no feature level.
+// key-value store.
 #pragma once
 #include <optional>
 #include <set>
@@ -21,7 +21,7 @@ ClientId pinned_service(const map::Map& map, const map::Export& row);  // 0: non
 // The pairs that delete all pins, or only those of exports that have ended.
 Pairs pins_to_delete(const map::Map& map, bool all);
 
-// False while it is turned off, a node is in maintenance, or an upgrade is under way.
+// False while it is turned off, or a node is in maintenance.
 bool may_spread_exports(const map::Map& map);
 
 // A pinned export goes to its service. Another one goes to a service that has at least two fewer.

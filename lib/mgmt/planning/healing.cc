@@ -178,8 +178,7 @@ void HealingWatch::forget_changed(const map::Map& map) {
 std::vector<HealingVerdict> judge_templates(const map::Map& map, const HealingWatch& watch,
                                             io::Instant now, int64_t now_ms) {
   if (map::disks_to_heal(map).empty()) return {};
-  if (map.cluster.feature_level < map::level_of_healing_by_template ||
-      SP_PLANTED_BUG(heal_waits_for_other_templates))
+  if (SP_PLANTED_BUG(heal_waits_for_other_templates))
     return {judge_group(map, watch, now, now_ms, 0)};
   std::set<std::pair<int64_t, GroupId>> order;
   for (const auto& [name, row] : map.templates)

@@ -31,7 +31,6 @@ std::set<DiskId> disks_near_object_limit(const map::Map& map, const std::set<Gro
   // holes, and deleted snapshots leave theirs for a while.
   constexpr uint64_t safe_bytes_per_object = uint64_t{48} * limits::block_bytes;
   std::set<DiskId> concerned, near;
-  if (map.cluster.feature_level < level_of_object_room) return near;
   for (const auto& [id, set] : map.sets)
     if (groups.empty() || groups.contains(id.group))
       concerned.insert(set.acting.begin(), set.acting.end());

@@ -11,9 +11,6 @@
 
 namespace sp::mgmt {
 
-// Below this level the limit of a disk is so low that this rule would refuse snapshots which do no
-// harm.
-constexpr uint32_t level_of_object_room = 11;
 constexpr uint64_t objects_percent_for_snapshots = 95;
 
 // The disks of these groups, or of all, that have the objects of so many volumes and snapshots that

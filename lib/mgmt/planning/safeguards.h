@@ -9,12 +9,8 @@
 
 namespace sp::mgmt {
 
-// Which safeguards only warn. Each value includes the one before. Members send the numbers.
-enum class Leniency : uint8_t {
-  none = 0,
-  by_level = 1,    // those that came with feature level 10
-  by_setting = 2,  // all
-};
+// Whether the safeguards only warn. Members send the numbers.
+enum class Leniency : uint8_t { none = 0, by_setting = 2 };
 Leniency leniency_of(const map::Map& map);
 
 struct Risk {
@@ -22,7 +18,6 @@ struct Risk {
   std::string remedy;  // how to avoid it
   std::string option;  // that accepts it
   Code code = Code::refused;
-  Leniency warns_from = Leniency::by_level;
 };
 
 // Of one request.

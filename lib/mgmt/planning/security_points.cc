@@ -74,9 +74,6 @@ SecurityPoint disks_point(const map::Map& map) {
 std::vector<SecurityPoint> security_points(const map::Map& map, int64_t now_ms) {
   const map::Cluster& cluster = map.cluster;
   return {
-      point_if(cluster.feature_level < map::level_of_node_keys,
-               {"level", "the other steps need a higher feature level",
-                fmt::format("sp-node raise-level {}", map::level_of_node_keys)}),
       point_if(!cluster.data_encrypted,
                {"data", "volume data travels in clear text", "sp-security encrypt-data yes"}),
       point_if(!cluster.node_keys_required,
@@ -100,7 +97,6 @@ bool is_hardened(const map::Map& map, int64_t now_ms) {
 }
 
 Status check_keys_of_nodes(const map::Map& map) {
-  if (map.cluster.feature_level < map::level_of_client_hosts) return {};  // the leader refuses
   for (const auto& [id, node] : map.nodes) {
     const auto row = map.node_keys.find(id);
     const bool has_key = row != map.node_keys.end() && !row->second.key.empty();

@@ -97,8 +97,6 @@ SplitStep next_split(const map::Map& map, const map::AllocationGroup& group,
   if (is_thawing && (step.goal == group.set_count || map.cluster.splitting_off))
     step.command = {group.id, group.set_count, 0};
   if (step.goal == group.set_count) return step;
-  if (map.cluster.feature_level < map::level_of_splits)
-    return waits(fmt::format("splitting needs feature level {}", map::level_of_splits));
   if (map.cluster.splitting_off) return waits("splitting is turned off");
   const uint32_t count = step_of(group, coding);
   if (std::string why = why_not_split(map, group, count); !why.empty()) return waits(why);

@@ -93,7 +93,6 @@ void RequestTrail::goes_elsewhere(Context& context, bool is_change) {
 void RequestTrail::proposes(Context& context, map::Command& command) {
   if (!context.core().options.access.audit) return;
   begins(context);
-  if (context.map().cluster.feature_level < map::level_of_authors) return;
   const audit::Record who = record_of_caller(context.request(), context.caller(), "");
   command.set_author(
       {context.self(), 0, id_, who.call, who.token, who.token_id, who.tenant, who.source});

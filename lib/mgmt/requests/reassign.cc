@@ -81,10 +81,6 @@ Task<Status> offer_detach(Context& context, Attachments offered) {
   co_return check_none_declined(context.map(), offered);
 }
 
-bool is_one_command(const Context& context) {
-  return context.careful() || context.map().cluster.feature_level < map::level_of_clouds;
-}
-
 void check_item_clients(const map::Map& map, const ReassignItem& item, Fields& faults) {
   const auto check_exist = [&](std::string_view key, const std::vector<ClientId>& clients) {
     for (const ClientId id : clients)
@@ -203,7 +199,7 @@ Status check_wish(Context& context, const map::ReassignBeside& wish) {
     if (!change.read_write.empty() && volume != context.map().volumes.end())
       SP_CHECK(map::check_not_being_received(volume->second));
   }
-  if (!is_one_command(context) || wish.forced.empty() || wish.forced.size() == wish.volumes.size())
+  if (!context.careful() || wish.forced.empty() || wish.forced.size() == wish.volumes.size())
     return {};
   return Error(Code::invalid,
                "force must be the same for all volumes of one request: make two requests");
@@ -213,7 +209,7 @@ Task<Status> reassign(Context& context, map::ReassignBeside wish) {
   SP_CO_CHECK(check_wish(context, wish));
   map::Command command = wish;
   Attachments offered;
-  if (is_one_command(context))
+  if (context.careful())
     command = map::Reassign{wish.volumes, !wish.forced.empty()};
   else
     offered = to_be_offered(context.map(), wish);

@@ -16,7 +16,6 @@ namespace sp::mgmt {
 
 namespace {
 
-constexpr uint8_t protocol_without_coding = 8;
 constexpr size_t sets_asked_max = 16;  // at a time
 constexpr auto pause = std::chrono::milliseconds(30);
 constexpr auto reading_pause = std::chrono::milliseconds(3);
@@ -80,9 +79,7 @@ class Count final : public UsageCount {
     // The set may be deleted with its template.
     for (uint32_t waits = 0; member_.map().sets.contains(walk.set);) {
       SP_AWAIT(const wire::Message message, ask_primary(walk));
-      auto reply = wire::decode<wire::UsageReply>(message.body, wire::protocol_newest);
-      // That of an older server ends before the list of what is coded.
-      if (!reply) reply = wire::decode<wire::UsageReply>(message.body, protocol_without_coding);
+      const auto reply = wire::decode<wire::UsageReply>(message.body, wire::protocol_newest);
       if (!reply) co_return Error(Code::invalid, "a malformed answer");
       if (reply->status == wire::DataStatus::ok) {
         add_reply(walk.set, *reply);

@@ -19,7 +19,7 @@ constexpr int64_t audit_loss_shown_ms = 3'600'000;
 void audit_warnings(const map::Map& map, ServiceId self, const audit::Store* store, int64_t now_ms,
                     Findings& findings) {
   auto losses = map.audit_losses;
-  // Below feature level 9 no service can tell the others.
+  // The map learns of it only a moment later.
   if (const audit::Health own = store != nullptr ? store->health() : audit::Health();
       !own.why.empty())
     losses[self] = {self, own.lost + own.waiting, now_ms, own.why};

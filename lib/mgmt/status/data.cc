@@ -262,8 +262,6 @@ std::string reads_advice(const map::Map& map, const std::vector<SetId>& below) {
   std::string command = fmt::format("'sp-disk allow-reads {}'", *others.begin());
   others.erase(others.begin());
   if (!others.empty()) command += fmt::format(" (likewise for {})", disks_text(others));
-  if (map.cluster.feature_level < map::level_of_allowed_reads)
-    command = "'sp-template update TEMPLATE --min-copies 1'";
   return fmt::format("reads that could be stale, unless {} accepts that risk", command);
 }
 

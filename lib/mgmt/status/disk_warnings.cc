@@ -58,7 +58,6 @@ void look_at_disk(const map::Disk& disk, const wire::DiskNews& news, int64_t now
 // Virtual drives often claim to rotate, and name no model.
 void find_without_journal(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                           Findings& findings) {
-  if (map.cluster.feature_level < wire::level_of_journals) return;
   std::vector<DiskId> disks;
   for (const auto& service : reports) {
     for (const wire::DiskNews& news : service.report.news.disks) {
@@ -117,10 +116,7 @@ void find_sick(const map::Map& map, const std::vector<member::ServiceReport>& re
   }
   for (const auto& [disk, what] : sick) {
     if (!map.disk_serves(disk)) continue;
-    const std::string why =
-        map.cluster.feature_level < map::level_of_suspension
-            ? fmt::format("a suspension needs feature level {}", map::level_of_suspension)
-            : map::why_not_suspended(map, disk);
+    const std::string why = map::why_not_suspended(map, disk);
     if (why.empty()) continue;
     findings
         .warn(FindingCode::disk_errors,

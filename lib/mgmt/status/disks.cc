@@ -93,7 +93,6 @@ void find_full(const std::map<DiskId, Filling>& filling, Findings& findings) {
 }
 
 void find_few_objects(const map::Map& map, const Reports& reports, Findings& findings) {
-  if (map.cluster.feature_level < level_of_object_room) return;
   std::vector<DiskId> disks;
   uint64_t most = 0;
   for (const auto& [id, percent] : objects_percent_after_snapshot(map, disk_usage(reports))) {

@@ -91,12 +91,10 @@ void NetworkMatrix::find_distant_nodes(Findings& findings) const {
 }
 
 void NetworkMatrix::find_unused_addresses(Findings& findings) const {
-  bool waits_for_level = false;
   std::map<std::string, std::vector<NodeId>> nodes_by_trouble;
   for (const auto& [node, news] : news_) {
     if (!news->trouble.empty())
       nodes_by_trouble[news->trouble.substr(0, news->trouble.find('\n'))].push_back(node);
-    waits_for_level = waits_for_level || !news->other_addresses.empty();
   }
   for (const auto& [trouble, nodes] : nodes_by_trouble)
     findings
@@ -104,11 +102,6 @@ void NetworkMatrix::find_unused_addresses(Findings& findings) const {
               fmt::format("{} {} {}", nodes.size() == 1 ? "node" : "each of nodes",
                           some_numbers(nodes), trouble))
         .of_nodes(nodes);
-  if (waits_for_level && map_.cluster.feature_level < map::level_of_networks)
-    findings.warn(FindingCode::network_setup,
-                  fmt::format("all nodes depend on network 1: other_addresses needs feature level "
-                              "{0}; upgrade all nodes, then: sp-node raise-level {0}",
-                              map::level_of_networks));
 }
 
 void NetworkMatrix::put_summary(Json& json) const {

@@ -47,10 +47,6 @@ void add_clocks(const map::Map& map, const std::vector<member::ServiceReport>& r
         FindingCode::clock_wrong,
         "the clocks of most nodes are behind the last time that the cluster knew: until they are "
         "set no snapshot gets a time to live");
-  if (time.now_ms == 0 && dates)
-    findings.warn(FindingCode::upgrade,
-                  "snapshots stay beyond their time to live until the beacons of most nodes, and "
-                  "the one that leads, are upgraded");
 }
 
 void add_doubles(const std::vector<member::ServiceReport>& reports, Findings& findings) {

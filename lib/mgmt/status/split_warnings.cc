@@ -11,8 +11,6 @@ namespace sp::mgmt {
 // split that is over in minutes keeps the cluster from being healthy.
 void split_warnings(const map::Map& map, const Reports& reports, const SplitMisfits& misfits,
                     Findings& findings) {
-  const bool is_on =
-      map.cluster.feature_level >= map::level_of_splits && !map.cluster.splitting_off;
   for (const auto& [id, group] : map.groups) {
     SplitStep step = next_split(map, group, &reports);
     if (step.goal == group.set_count) continue;
@@ -22,7 +20,7 @@ void split_warnings(const map::Map& map, const Reports& reports, const SplitMisf
         "template {} has {} disk sets for {} disks, and is to have {}: {}", group.template_name,
         group.set_count, map::disk_count_of(map, group), step.goal,
         step.waits_for.empty() ? "they are being split" : "the split waits, " + step.waits_for);
-    if (is_on && !map.codings.contains(id) && misfit == nullptr)
+    if (!map.cluster.splitting_off && !map.codings.contains(id) && misfit == nullptr)
       findings.warn(FindingCode::sets_few, std::move(text));
     else
       findings.note(FindingCode::sets_few, std::move(text));

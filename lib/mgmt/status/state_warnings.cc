@@ -14,8 +14,7 @@ namespace {
 
 // All disks get the changes of seconds together; one that is so many behind the others gets none.
 constexpr uint64_t changes_behind_max = 1000;
-// A server of version 0.1 does not say that a copy has stopped. The map may be seconds ahead of
-// all.
+// For the case that no disk gets any. The map may be seconds ahead of all disks.
 constexpr uint64_t changes_behind_map_max = 10 * changes_behind_max;
 
 void add_strangers(const map::Map& map, const std::vector<member::ServiceReport>& reports,

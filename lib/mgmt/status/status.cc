@@ -239,7 +239,7 @@ Findings put_parts(Json& json, Context& context, const Result<Reports>& reports)
     find_safeguard_events(map, now_ms, findings);
     job_warnings(context, findings);
     drives.find(findings);
-    if (map.cluster.feature_level >= map::level_of_node_keys && !is_hardened(map, now_ms))
+    if (!is_hardened(map, now_ms))
       findings.note(FindingCode::not_hardened,
                     "the cluster is not hardened: run 'sp-setup --harden'");
   }

@@ -83,12 +83,7 @@ BytesByMove bytes_under_way(Core& core, ClusterId to) {
 }
 
 void add_space_wanted(CheckStep& step, const BytesToMove& bytes) {
-  // A member of version 0.2.0 reads only this sum.
-  BytesByTemplate sum = bytes.all;
-  for (const auto& [id, left] : bytes.under_way)
-    for (const auto& [name, count] : left)
-      if (bytes.is_new && sum.contains(name)) sum[name] += count;
-  step.bytes.emplace().value = sum;
+  step.bytes.emplace().value = bytes.all;
   step.images.emplace().value = bytes.images;
   step.under_way.emplace().value = bytes.under_way;
   if (bytes.is_new) step.new_bytes.emplace().value = bytes.all;

@@ -224,7 +224,7 @@ void CheckStep::fields(Schema& v) {
   v("templates", templates);
   v("encrypts", encrypts);
   v("protection", protection);
-  v("keepsMachine", keeps_machine, as::newer);
+  v("keepsMachine", keeps_machine);
   v("generations", generations);
   v("leniency", leniency, as::optional);
   v("mayStay", may_stay, as::optional);

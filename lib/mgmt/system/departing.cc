@@ -245,23 +245,13 @@ Result<PlannedDeparture> plan_departure(Core& core, const DepartureWish& wish,
   plan.question =
       check_request(map, plan.row, plan.manifest, core.time_ms(), &bytes, !wish.is_for_cloud);
   plan.question.may_stay = wish.may_stay;
-  if (map.cluster.feature_level < map::level_of_owners)
-    plan.row.keeps_protection = plan.row.keeps_machine = false;
   return plan;
 }
 
 Task<Result<CheckStep::Answer>> confirm_departure(Core& core, PlannedDeparture plan) {
   const VolumeId volume = plan.row.volumes.empty() ? plan.row.snapshot : plan.row.volumes.front();
   const std::string id = "~" + global_id(core.map(), volume);
-  const bool has_generations =
-      std::ranges::any_of(plan.manifest.rows, [&core](const map::MovedRow& row) {
-        return map::owner_named(core.map(), row.tenant).generation != 0;
-      });
   SP_AWAIT(const auto answer, ask_peer(core, plan.row.to, std::move(plan.question)));
-  if (has_generations && !answer.has_guards && answer.refusal.empty())
-    co_return Error(Code::refused,
-                    "the destination cannot tell the tenant from an earlier one of "
-                    "its name; upgrade that member");
   // An outdated row that moves on would seem as new as the real one (system/outdated.cc).
   SP_AWAIT_VALUE(const ClusterId other, find_namesake(core, id));
   if (other == 0 || SP_PLANTED_BUG(departure_of_outdated_volume)) co_return answer;

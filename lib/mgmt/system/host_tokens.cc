@@ -13,18 +13,6 @@ namespace sp::mgmt {
 
 namespace {
 
-// Below level 10 the state records no move for a token. But the serial of a volume that was
-// created here is a part of its global id.
-map::VolumesElsewhere listed_elsewhere(const map::Map& map, const map::Token& token) {
-  if (map.cluster.feature_level >= map::level_of_volumes_elsewhere) return token.volumes_elsewhere;
-  map::VolumesElsewhere volumes;
-  for (const VolumeId id : token.volumes) {
-    if (!map.volumes.contains(id) || map::is_in_transit(map, id))
-      volumes[global_id(map, id)] = token.tenant;
-  }
-  return volumes;
-}
-
 struct HostStep {
   static constexpr std::string_view step = "host";
   using Answer = HostRights;
@@ -41,7 +29,7 @@ Step::Reply answer_host(Core& core, ClusterId, HostStep question) {
 bool may_have_volumes_elsewhere(const map::Map& map, const Caller& caller) {
   if (caller.role != Role::host || !caller.tenant.empty()) return true;
   const auto token = map.tokens.find(caller.token_id);
-  return (token != map.tokens.end() && !listed_elsewhere(map, token->second).empty()) ||
+  return (token != map.tokens.end() && !token->second.volumes_elsewhere.empty()) ||
          map::uses_other_members(map, caller.node);
 }
 
@@ -56,9 +44,8 @@ HostRights rights_of_host(const map::Map& map, uint32_t token_id) {
   if (found == map.tokens.end() || found->second.node == 0 || found->second.revoked_ms != 0)
     return {};
   const map::Token& token = found->second;
-  return {token.node,
-          map::owner_text(map::owner_named(map, token.tenant)),
-          {listed_elsewhere(map, token)}};
+  return {
+      token.node, map::owner_text(map::owner_named(map, token.tenant)), {token.volumes_elsewhere}};
 }
 
 Caller host_with_rights(const map::Map& map, ClusterId home, const HostRights& rights) {
@@ -111,17 +98,9 @@ Task<Result<map::VolumesElsewhere>> take_volumes_elsewhere(Context& context,
     const Presence& volume = answer->answers.front();
     if (volume.state != "here")
       co_return Error(Code::transient, "a volume has just been moved or deleted");
-    if (!volume.owner) co_return knows_no_host_tokens(core.map(), *owner);
-    found[volume.id] = *volume.owner;
+    found[volume.id] = volume.owner;
   }
   co_return found;
-}
-
-Error knows_no_host_tokens(const map::Map& map, ClusterId member) {
-  return {Code::refused,
-          fmt::format("the volume is in member '{}', whose release refuses the host tokens of "
-                      "other members: upgrade that member, or use a token of the role volumes",
-                      member_name(map, member))};
 }
 
 StepRows host_token_steps() { return {answer_host}; }

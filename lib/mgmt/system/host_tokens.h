@@ -37,7 +37,4 @@ Task<Status> fetch_host_rights(Context& context, const Call* call);
 Task<Result<map::VolumesElsewhere>> take_volumes_elsewhere(Context& context,
                                                            std::vector<std::string>& names);
 
-// `member` is of a release that refuses all tokens of other members' hosts. Code::refused.
-Error knows_no_host_tokens(const map::Map& map, ClusterId member);
-
 }  // namespace sp::mgmt

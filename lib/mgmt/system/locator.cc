@@ -239,9 +239,7 @@ class Search {
 
   void note_presence(ClusterId member, const HasStep::Answer& answer) {
     const Presence& found = answer.answers.front();
-    if (found.state == "here" && question_.host_token != 0 && !found.owner) {
-      outcome_.error = knows_no_host_tokens(core_.map(), member);
-    } else if (found.state == "here") {
+    if (found.state == "here") {
       outcome_.owners.insert(member);
       outcome_.ids.insert(found.id);
       outcome_.was_twice = outcome_.was_twice || found.was_twice;

@@ -17,9 +17,9 @@ struct Presence {
   std::string state{};
   bool is_deleted = false;  // it is in the trash
   std::string id{};
-  std::optional<std::string> owner{};  // release 0.2.0 leaves it out
-  bool was_twice = false;              // the member has seen the name in another member too
-  std::optional<HexNumber> to{};       // the member to which it is handed over
+  std::string owner{};
+  bool was_twice = false;         // the member has seen the name in another member too
+  std::optional<HexNumber> to{};  // the member to which it is handed over
   void fields(Schema& v);
 };
 

@@ -9,9 +9,6 @@ namespace sp::mgmt {
 
 namespace {
 
-// The previous release supports the levels below this one, and does not know the question.
-constexpr uint32_t level_of_asking_members = 12;
-
 struct LevelStep {
   static constexpr std::string_view step = "level";
   using Answer = EmptyAnswer;
@@ -36,8 +33,7 @@ Step::Reply answer_level(Core& core, ClusterId, LevelStep question) {
 }  // namespace
 
 Task<Status> check_members_follow(Context& context, uint32_t level) {
-  if (level < level_of_asking_members || level <= context.map().cluster.feature_level ||
-      level > Versions().feature_level_newest)
+  if (level <= context.map().cluster.feature_level || level > Versions().feature_level_newest)
     co_return {};
   SP_AWAIT(const auto answers, ask_all_peers(context, LevelStep{level}));
   std::string reasons;

@@ -36,10 +36,8 @@ Protections protections_to_keep(const map::Map& map, const map::Departure& depar
 }
 
 Status check_keeps_protection(const map::Map& map, const CheckStep& step, Safeguards& safeguards) {
-  // Clusters below feature level 10 rely on this refusal.
-  const bool never_encrypts = step.encrypts && !map.cluster.encrypts_disks;
   Protections wanted = step.protection ? step.protection->value : Protections();
-  // The source is still encrypting its disks, or is of version 0.2.0 and says only this.
+  // The source is still encrypting its disks.
   if (step.encrypts) {
     std::set<std::string> names;
     for (const map::MovedRow& row : step.manifest.value.rows) names.insert(row.template_name);
@@ -52,12 +50,10 @@ Status check_keeps_protection(const map::Map& map, const CheckStep& step, Safegu
     const map::Protection here = map::protection_of(map, row->second.group);
     const bool is_clear = before.is_encrypted && !here.is_encrypted;
     if (const std::string loss = map::weakening(before, here); !loss.empty())
-      SP_CHECK(safeguards.check(
-          {.what = fmt::format("template '{}' has {}", name, loss),
-           .remedy = is_clear ? "run 'sp-encrypt start --all --wait' there"
-                              : "choose another template or member",
-           .option = "--allow-weaker",
-           .warns_from = is_clear && never_encrypts ? Leniency::by_setting : Leniency::by_level}));
+      SP_CHECK(safeguards.check({.what = fmt::format("template '{}' has {}", name, loss),
+                                 .remedy = is_clear ? "run 'sp-encrypt start --all --wait' there"
+                                                    : "choose another template or member",
+                                 .option = "--allow-weaker"}));
     if (here.acting < std::min({before.acting, before.copies, here.copies}))
       SP_CHECK(
           safeguards.check({fmt::format("template '{}' has only {} of its {} copies just now", name,
@@ -70,8 +66,7 @@ Status check_keeps_protection(const map::Map& map, const CheckStep& step, Safegu
 Status check_keeps_owners(const map::Map& map, const CheckStep& step) {
   std::set<std::string> names;
   for (const map::MovedRow& row : step.manifest.value.rows) names.insert(row.tenant);
-  // Version 0.2.0 sends none, and has only generation 0.
-  auto generations = step.generations.value_or(std::map<std::string, uint32_t>());
+  auto generations = step.generations;
   for (const std::string& name : names)
     SP_CHECK(map::check_has_owner(map, {name, generations[name]}));
   return {};
@@ -104,14 +99,11 @@ Status check_keeps_machine(const map::Map& map, const CheckStep& step, Safeguard
     const MachineOfVolume machine = machine_of(map, config, row);
     if (machine.shares_label) {
       SP_TRY(const std::string plan, plan_that_selects(map, machine.membership.entity, {&row, 1}));
-      // Below that level, a later move could take the recovery points of both along.
-      if (!plan.empty() || map.cluster.feature_level < map::level_of_owners)
-        return Error(
-            Code::refused,
-            fmt::format(
-                "another owner has a virtual machine {} here; change that tag, or {}", label,
-                plan.empty() ? "raise the feature level"
-                             : fmt::format("name the tenant or the cloud in plan '{}'", plan)));
+      if (!plan.empty())
+        return Error(Code::refused,
+                     fmt::format("another owner has a virtual machine {} here; change that tag, or "
+                                 "name the tenant or the cloud in plan '{}'",
+                                 label, plan));
     }
     if (machine.others.empty() || !step.keeps_machine || care::is_unique_label(label) ||
         run_on_one_host(map, manifest, machine.others) || SP_PLANTED_BUG(move_merges_machines))
@@ -134,20 +126,13 @@ void add_guards(CheckStep& step, const map::Map& map, const map::Departure& depa
     step.protection.emplace().value = protections_to_keep(map, departure, manifest, counts_acting);
   step.keeps_machine = departure.keeps_machine;
   step.leniency = static_cast<uint32_t>(leniency_of(map));
-  auto& generations = step.generations.emplace();
   for (const map::MovedRow& row : manifest.rows)
-    if (!row.tenant.empty()) generations[row.tenant] = map::owner_named(map, row.tenant).generation;
+    if (!row.tenant.empty())
+      step.generations[row.tenant] = map::owner_named(map, row.tenant).generation;
 }
 
 Result<std::vector<std::string>> check_guards(const map::Map& map, const CheckStep& step,
                                               const std::string& source) {
-  // The beacons would not admit its mover.
-  if (!step.generations && map.cluster.feature_level >= map::level_of_owners)
-    return Error(
-        Code::refused,
-        fmt::format(
-            "it has feature level {}, which the source does not support; upgrade the source",
-            map.cluster.feature_level));
   SP_CHECK(check_keeps_owners(map, step));
   Safeguards safeguards{static_cast<Leniency>(step.leniency), source};
   SP_CHECK(check_keeps_protection(map, step, safeguards));

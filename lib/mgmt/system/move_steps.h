@@ -17,7 +17,7 @@ struct CheckStep {
   static constexpr std::string_view step = "check";
   // It is empty if the move has ended at the destination.
   struct Answer {
-    bool has_guards = false;                 // see move_guards.h; version 0.2.0 has none
+    bool has_guards = false;                 // a source of version 0.4.0 demands it
     std::optional<std::vector<Value>> up{};  // a boolean for each attachment of the manifest
     std::vector<std::string> warnings{};     // of the safeguards
     std::string refusal{};                   // of a guard, with `may_stay`; nothing else is set
@@ -33,8 +33,8 @@ struct CheckStep {
   // See move_guards.h.
   bool encrypts = false, keeps_machine = false;
   std::optional<Packed<Protections>> protection{};
-  std::optional<std::map<std::string, uint32_t>> generations{};  // by tenant
-  uint32_t leniency = 0;  // the source's (planning/safeguards.h); version 0.3.0 ignores it
+  std::map<std::string, uint32_t> generations{};  // by tenant
+  uint32_t leniency = 0;                          // the source's (planning/safeguards.h)
   bool may_stay = false;  // the refusal of a guard is an answer, and no error
   // See arrival_space.h. Without `bytes`, the destination checks its disk sets instead.
   std::optional<Packed<BytesByTemplate>> bytes{}, new_bytes{};

@@ -11,15 +11,6 @@ const feeds = new Map();
 let named = new Set();
 let changed = () => {};
 
-// Between an upgrade of the package and its restart, a service of 0.1.0 serves these files. It has no
-// SpWhoAmI and does not forward careful requests. The page then offers what its own page did.
-let isOldService = false;
-const callerOfOldService = {
-  name: 'first', role: 'admin',
-  calls: ['GET SpStatus', 'GET SpLayout', 'GET SpVolumesPage', 'GET SpSeries', 'GET SpCare', 'GET SpCarePoints',
-    'POST VolumeSnapshot', 'POST SpPointHold'],
-};
-
 export const session = {
   token: sessionStorage.getItem('token'),
   complaint: '',  // why the last token did not open the page
@@ -34,7 +25,7 @@ export const session = {
 function prefixOf(call, json) {
   if (member) return `RemoteCommand/${member}/`;
   const givesName = json?.rename || ['VolumeCreate', 'VolumeSnapshot', 'SpVolumeUndelete'].includes(call.split('/')[0]);
-  return givesName && !isOldService ? 'MultiCluster/' : '';
+  return givesName ? 'MultiCluster/' : '';
 }
 
 export const redraw = () => changed();
@@ -49,7 +40,7 @@ export async function ask(call, json, { post, patience = 40, token = session.tok
     const query = json && !post ? `?json=${encodeURIComponent(text)}` : '';
     const response = await fetch(`ctrl/1.0/${prefixOf(call, json)}${call}${query}`, {
       method: post ? 'POST' : 'GET', body: post ? text : undefined, cache: 'no-store',
-      headers: { ...isOldService ? {} : rules, Authorization: `Storpool v1:${token}` }, signal: control.signal,
+      headers: { ...rules, Authorization: `Storpool v1:${token}` }, signal: control.signal,
     });
     answer = await response.json();
   } catch {
@@ -57,10 +48,6 @@ export async function ask(call, json, { post, patience = 40, token = session.tok
     answer = { error: { name: 'noAnswer', descr: `${location.host} does not answer${doubt}` } };
   } finally {
     clearTimeout(timer);
-  }
-  if (call === 'SpWhoAmI' && answer.error?.name !== 'noAnswer') {
-    isOldService = answer.error?.name === 'noSuchCall';
-    if (isOldService) return callerOfOldService;
   }
   if ('data' in answer) return answer.data;
   throw Object.assign(new Error(answer.error?.descr ?? 'the answer is not of the API'), { name: answer.error?.name });

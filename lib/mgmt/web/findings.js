@@ -26,7 +26,6 @@ export const firstCommands = {
   'NETWORK-SETUP': 'sp-node networks',
   'AUDIT-LOST': 'sp-audit verify',
   'MAINTENANCE': 'sp-node list',
-  'UPGRADE': 'sp-node list',
   'CERTIFICATE': 'sp-cert list',
   'NOT-HARDENED': 'sp-security check',
   'NO-IO-URING': 'sysctl kernel.io_uring_disabled',

@@ -81,8 +81,8 @@ function usersCard(one) {
   }), commands('sp-attach --list', one.data.exports.length > 0 && 'sp-target exports', one.data.share && 'sp-share list'));
 }
 
-// VolumeCare deletes the snapshots of a recovery point together. A service of 0.1.0 tells no ids.
-const snapshotOffers = (volume, row) => row.globalId && offers(
+// VolumeCare deletes the snapshots of a recovery point together.
+const snapshotOffers = (volume, row) => offers(
   offer('VolumeCreate', 'clone-snapshot', 'Clone', () => cloneSnapshot(row), `Clone ${row.name}`),
   offer('VolumeRevert', 'revert', 'Revert', () => revertVolume(volume, row), `Revert to ${row.name}`),
   !row.entity && offer('SnapshotDelete', 'delete-snapshot', 'Delete', () => deleteSnapshot(row, volume.keepDeletedSeconds), `Delete ${row.name}`));

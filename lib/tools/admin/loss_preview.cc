@@ -15,10 +15,7 @@ int preview_loss(Remote& remote, const std::string& disk) {
   const int code = remote.list("DiskLosses/" + api::path_part(disk), columns::losses);
   if (code != 0) return code;
   const auto shared = remote.get("SpDiskSharedLosses/" + api::path_part(disk));
-  if (!shared.ok()) {
-    // A management service of version 0.1.0 lacks the call.
-    return shared.error().code() == Code::invalid ? 0 : remote.failed(shared.error());
-  }
+  if (!shared.ok()) return remote.failed(shared.error());
   std::set<std::string> volumes;
   for (const api::Value& range : (*shared)["ranges"].elements())
     volumes.insert(range["volume"].text_or_empty());

@@ -1,5 +1,4 @@
-// sp-node list. The command adds the versions itself, so it shows them during an upgrade too,
-// while an older management service answers.
+// sp-node list. The command adds the versions of the services to the list of the nodes.
 #pragma once
 #include "tools/cli/remote.h"
 

@@ -33,10 +33,8 @@ std::string risk_of_member(Remote& remote, const std::string& name) {
 Result<api::Value> points_of_system(Remote& remote) {
   SP_TRY(api::Value own, remote.get("SpSecurity"));
   api::Value points = own.take("points");
-  const auto system = remote.get("SpSystem");
-  // A service that does not know the call is in no system.
-  if (!system.ok() && system.error().code() != Code::invalid) return system.error();
-  const auto members = system.ok() ? other_members(*system) : std::vector<std::string>();
+  SP_TRY(const api::Value system, remote.get("SpSystem"));
+  const auto members = other_members(system);
   if (members.empty() || points.array() == nullptr) return points;
   std::vector<std::string> risks;
   for (const std::string& name : members)

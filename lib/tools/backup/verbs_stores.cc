@@ -33,10 +33,6 @@ bool has_path_of(const std::string& name, const std::string& text, const care::S
 
 // Returns whether the cluster has this store already.
 Result<bool> check_among_others(Session& session, const care::StoreConfig& store) {
-  if (session.home().map().cluster.feature_level < care::stores_feature_level)
-    return Error(Code::refused, fmt::format("stores need feature level {}: finish the upgrade of "
-                                            "all nodes, as sp-upgrade(7) says",
-                                            care::stores_feature_level));
   SP_TRY(const sites::Pairs sites, session.wait(session.home().read_bucket(api::sites_bucket)));
   if (sites.contains(store.name))
     return Error(Code::exists, fmt::format("a site has the name {}: choose another", store.name));

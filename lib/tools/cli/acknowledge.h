@@ -1,5 +1,4 @@
-// Acknowledged warnings (api/acknowledged.h) for sp-status. During an upgrade the active management
-// service may know nothing of them: then the command uses their bucket itself.
+// Acknowledged warnings (api/acknowledged.h) for sp-status.
 #pragma once
 #include <chrono>
 #include <string>

@@ -31,21 +31,6 @@ Result<bool> is_in_other_member(Remote& remote, const std::string& name) {
          api::location_id(config.cluster_id);
 }
 
-// Releases before 0.4.0 change a part of a block by writing the whole block back.
-bool may_undo_sectors(Remote& remote, const api::Value& services) {
-  for (const std::string_view kind : {"servers", "clients"}) {
-    for (const auto& [number, service] : services[kind].members()) {
-      const std::string release = service["version"].text_or_empty().substr(0, 4);
-      if ((kind == "servers" || service["status"].text_or_empty() == "running") &&
-          (release == "0.1." || release == "0.2." || release == "0.3."))
-        return true;
-    }
-  }
-  constexpr int64_t level_least = 10;
-  const auto status = remote.get("SpStatus");  // not every token may ask
-  return status.ok() && (*status)["cluster"]["featureLevel"].integer_or_zero() < level_least;
-}
-
 }  // namespace
 
 Status Reassignment::look_up(Remote& remote, bool perhaps_snapshots, bool shared) {
@@ -61,11 +46,6 @@ Status Reassignment::look_up(Remote& remote, bool perhaps_snapshots, bool shared
   }
   SP_TRY(const api::Value attached, remote.get("SpAttachmentsList"));
   SP_TRY(const api::Value services, remote.get("ServicesList"));
-  if (may_undo_sectors(remote, services))
-    fmt::print(stderr,
-               "warning: the upgrade of this cluster is not finished, so two clients that write "
-               "sectors of the same 4096-byte block may undo each other's writes. Finish the "
-               "upgrade (man sp-upgrade), or let only one client write at a time\n");
   for (const api::Value& row : attached.elements()) {
     // One that has gone, or is about to, would be given the volume anew.
     const std::string client = row["client"].text_or_empty();

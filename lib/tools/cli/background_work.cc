@@ -161,15 +161,13 @@ WorkLeft move_goes_on(const api::Value& move) {
                                   waits.empty() ? "" : ", waits for " + waits));
 }
 
-// The newest comes first. Empty: the management service is older than version 0.4.0.
+// The newest comes first.
 Result<std::vector<VolumeId>> layers_of(Remote& remote, const std::string& name) {
-  const auto list = remote.get("SpLayers/" + api::path_part(name));
-  if (list.ok()) return api::decode<std::vector<VolumeId>>(*list);
-  if (list.error().reason() == Reason::no_such_call) return std::vector<VolumeId>();
-  return list.error();
+  SP_TRY(const api::Value list, remote.get("SpLayers/" + api::path_part(name)));
+  return api::decode<std::vector<VolumeId>>(list);
 }
 
-// The oldest layer that the move replaces; 0: not known. A cancelled move leaves it in place, since
+// The oldest layer that the move replaces; 0: none. A cancelled move leaves it in place, since
 // layers are merged into older ones (cluster/map/merges.h).
 Result<VolumeId> layer_to_replace(Remote& remote, const std::string& id, const MoveGoal& goal) {
   SP_TRY(std::vector<VolumeId> layers, layers_of(remote, "~" + id));
@@ -214,8 +212,6 @@ int await_move(Remote& remote, const std::string& volume, MoveGoal goal,
     return start();
   const auto old_layer = layer_to_replace(remote, id, goal);
   if (!old_layer.ok()) return remote.failed(old_layer.error());
-  if (*old_layer == 0 && (*before)[goal.member].text_or_empty() == goal.value)
-    fmt::print(stderr, "note: until sp-mgmt is upgraded, --wait cannot see a cancellation\n");
   if (const int code = start(); code != exit_done) return code;
   int looks_without_move = 0;
   return follow_work(remote, fmt::format("volume {} is copied", volume), [&]() -> WorkLeft {

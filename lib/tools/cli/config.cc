@@ -47,27 +47,25 @@ std::string show_room_wait(io::Duration wait) {
 std::string show_client(const NodeConfig& node) {
   std::string out = fmt::format("state_dir = {}\nblock_dir = {}\n", toml_string(node.state_dir),
                                 toml_string(node.block_dir));
-  // Release 0.1.0 refuses the following keys, so they are shown only where they matter.
   const NodeConfig usual;
-  if (node.block_devices != usual.block_devices)
-    out += fmt::format("block_devices = {}\n", node.block_devices);
+  out += fmt::format("block_devices = {}\n", node.block_devices);
   if (!node.block_way.empty()) out += fmt::format("block_way = {}\n", toml_string(node.block_way));
   for (size_t i = 0; i < node.journals.size(); ++i)
     out += (i == 0 ? "journals = [" : ", ") + toml_string(node.journals[i]);
   if (!node.journals.empty()) out += "]\n";
   if (node.block_poll != usual.block_poll || !node.block_cpus.empty())
     out += fmt::format("block_poll = \"{}us\"\n", node.block_poll.count());
-  if (node.vhost_dir != usual.vhost_dir)
-    out += fmt::format("vhost_dir = {}\n", toml_string(node.vhost_dir));
+  out += fmt::format("vhost_dir = {}\n", toml_string(node.vhost_dir));
   if (!node.vhost_group.empty())
     out += fmt::format("vhost_group = {}\n", toml_string(node.vhost_group));
   if (node.block_threads != 0) out += fmt::format("block_threads = {}\n", node.block_threads);
   if (!node.block_cpus.empty())
     out += fmt::format("block_cpus = \"{}\"\n", fmt::join(node.block_cpus, ","));
-  // Release 0.3.0 refuses the value "auto", and the key local_reads.
-  if (const DirectWrites direct = node.shortcuts.direct_writes; direct != DirectWrites::automatic)
-    out += fmt::format("direct_writes = {}\n", direct == DirectWrites::on);
-  if (!node.shortcuts.local_reads) out += "local_reads = false\n";
+  const DirectWrites direct = node.shortcuts.direct_writes;
+  out += direct == DirectWrites::automatic
+             ? "direct_writes = \"auto\"\n"
+             : fmt::format("direct_writes = {}\n", direct == DirectWrites::on);
+  out += fmt::format("local_reads = {}\n", node.shortcuts.local_reads);
   if (node.reactor != usual.reactor)
     out += fmt::format("reactor = \"{}\"\n", io::reactor_name(node.reactor));
   return out + fmt::format("wait_for_room = \"{}\"\n", show_room_wait(node.wait_for_room));
@@ -129,8 +127,7 @@ std::string show_config(const Config& config) {
       "web = {}\n\n[monitoring]\nstat_port = {}\nsecond_series = {}\nminute_series = {}\n",
       config.web, config.stat_port, toml_string(config.second_series.text()),
       toml_string(config.minute_series.text()));
-  if (config.audit_bytes != Config().audit_bytes)  // earlier releases refuse this section
-    out += fmt::format("\n[audit]\nsize = \"{}\"\n", config.audit_bytes);
+  out += fmt::format("\n[audit]\nsize = \"{}\"\n", config.audit_bytes);
   if (config.host) out += "\n[host]\n" + show_client(*config.host);
   for (const auto& [id, node] : config.nodes) {
     out += fmt::format("\n[node.{}]\nname = {}\naddress = {}\nbeacon_port = {}\napi_port = {}\n",

@@ -48,7 +48,7 @@ std::string bands_text(const api::Value& bands) {
                      : fmt::format("; all stand {} more loss{}", stands, stands == 1 ? "" : "es"));
 }
 
-// Empty where no disk lies on a drive, and of an older service.
+// Empty where no disk lies on a drive.
 std::string drives_text(const api::Value& drives) {
   std::string text;
   if (const int64_t all = drives["all"].integer_or_zero(); all > 0)
@@ -196,11 +196,10 @@ std::string health_text(const api::Value& status, const OutputOptions& output) {
   }
   std::set<std::string> referred;
   for (const auto& warning : status["warnings"].elements()) {
-    const std::string code = warning["code"].text_or_empty();  // none of an older service
+    const std::string code = warning["code"].text_or_empty();
     text += fmt::format("{:<12}{}", warning["severity"].text_or_empty(),
                         warning["text"].text_or_empty());
-    if (!code.empty() && referred.insert(code).second)
-      text += fmt::format(" (see sp-recovery(7), {})", code);
+    if (referred.insert(code).second) text += fmt::format(" (see sp-recovery(7), {})", code);
     text += "\n";
   }
   for (const auto& member : status["system"]["members"].elements())

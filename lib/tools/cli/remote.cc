@@ -242,7 +242,7 @@ Remote& Remote::everywhere() {
 
 // Several members have the name that was looked up.
 bool Remote::is_ambiguous(const Result<api::Value>& found) const {
-  return !found.ok() && found.error().code() == Code::refused && !refuses_prefix(found);
+  return !found.ok() && found.error().code() == Code::refused;
 }
 
 Status Remote::check_not_elsewhere(const std::string& name) {
@@ -351,18 +351,12 @@ void Remote::use_socket_if_unreachable(const std::string& probe) {
     client_.emplace(std::move(*local));
 }
 
-// The first release refuses MultiCluster/, and its service may be active during an upgrade.
-bool Remote::refuses_prefix(const Result<api::Value>& answer) const {
-  return member_.empty() && !answer.ok() && answer.error().reason() == Reason::no_multi_cluster;
-}
-
 Result<api::Value> Remote::send(const AnyCall& call) {
   SP_TRY(api::Client * client, this->client());
   AnyCall prefixed = call;
   prefixed.path =
       call.is_post && has_turned_by_name_ ? "MultiCluster/" + call.path : routed(call.path);
   auto answer = client->send(prefixed);
-  if (refuses_prefix(answer)) answer = client->send(call);
   if (!answer.ok()) return without_element_number(answer.error());
   return answer;
 }
@@ -427,7 +421,7 @@ int Remote::list_everywhere(const std::string& call, const char* columns_text,
                             const char* more_in_system) {
   std::vector<std::string> shown;
   const std::string with_member = std::string(columns_text) + ", member IN" + more_in_system;
-  // An earlier release does not know the further members.
+  // Only a member of a system has the further columns.
   if (output.format != Format::json && *more_in_system == '\0')
     for (const auto& field : fields_of(columns_text)) shown.push_back(field.key);
   const auto data = everywhere().get(call, shown);
@@ -520,17 +514,16 @@ Result<api::Value> Remote::same_as(const std::string& describe, const std::strin
   return row;
 }
 
-// An older management service does not know of another way. Lower roles may use only the trash.
 void Remote::set_timeout(std::chrono::milliseconds length) {
   timeout = length;
   client_.reset();
 }
 
+// Lower roles may use only the trash.
 Status Remote::remove_leftover(const std::string& volume) {
   const auto gone = send(api::VolumeDelete{.volume = volume, .now = true});
   if (gone.ok()) return {};
-  if (gone.error().code() != Code::invalid && gone.error().code() != Code::not_authorised)
-    return gone.error();
+  if (gone.error().code() != Code::not_authorised) return gone.error();
   return checked(send(api::VolumeDelete{volume}));
 }
 

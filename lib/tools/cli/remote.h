@@ -130,7 +130,6 @@ class Remote {
 
  private:
   Result<api::Client*> client();
-  bool refuses_prefix(const Result<api::Value>& answer) const;
   bool is_ambiguous(const Result<api::Value>& found) const;
   // Has at least those of this volume or snapshot, also while a third member is down.
   Result<api::Value> attachments_of_owner(const api::Value& row);

@@ -96,9 +96,8 @@ Result<std::string> token_of_line(const Line& line) {
   const std::string_view bare = api::bare_token(line.text);
   if (bare.starts_with("{\"")) return refuse("is JSON without a token of sp-token");
   if (is_placeholder(bare)) return refuse("is a placeholder");
-  // For a service of an earlier release, a name and quotes are part of the token.
-  if (has_token_form(line.text)) return line.text;
   if (has_token_form(bare)) return std::string(bare);
+  if (has_token_form(line.text)) return line.text;
   if (std::ranges::all_of(bare, fits_token))
     return refuse(fmt::format("has {} characters", bare.size()));
   return refuse("has " + first_wrong(line.text, fits_token));

@@ -25,7 +25,7 @@ Status check_plain_http(const cli::Config& config, const std::string& token) {
     if (error["name"].text_or_empty() == api::names::not_authorised)
       return Error(Code::not_authorised, "the cluster refuses the token of this file: " + failure);
     if (error["transient"].boolean_or_false()) continue;
-    // Older services lack the call or the member.
+    // Another error says nothing of the token.
     const bool* const is_allowed = (*body)["data"]["plainHttp"].boolean();
     if (is_allowed == nullptr || *is_allowed) return {};
     return Error(

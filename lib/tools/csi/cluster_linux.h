@@ -12,13 +12,10 @@ namespace sp::csi {
 
 // A volume or a snapshot.
 struct Row : api::ListedVolume {
-  std::string parent{}, on_volume{};
-  std::optional<uint64_t> stored_bytes{};  // only in VolumesSpace and SnapshotsSpace
+  std::string on_volume{};
   void fields(api::Schema& v) {
     ListedVolume::fields(v);
-    v("parentName", parent);
     v("onVolume", on_volume, api::as::optional);
-    v("storedSize", stored_bytes);
   }
 };
 using Rows = std::vector<Row>;

@@ -116,40 +116,15 @@ Status attach_with_rights(Cluster& cluster, const pb::Attach& request, const Row
   return attach_to(cluster, request, client, true);
 }
 
-// True only if the servers have just counted no data in the volume and in its snapshots. The data
-// below a clone may be counted for another volume, so the caller must know that this is no clone.
-bool stores_nothing(Cluster& cluster, const Row& volume) {
-  const auto volumes = cluster.get<Rows>("VolumesSpace");
-  if (!volumes.ok()) return false;
-  const auto own = std::ranges::find(*volumes, volume.global_id, &Row::global_id);
-  if (own == volumes->end() || own->stored_bytes != 0U) return false;
-  if (own->parent.empty()) return true;
-  const auto snapshots = cluster.get<Rows>("SnapshotsSpace");
-  if (!snapshots.ok()) return false;
-  std::string parent = own->parent;
-  for (size_t depth = 0; depth < snapshots->size() && !parent.empty(); ++depth) {
-    const auto row = std::ranges::find(*snapshots, parent, &Row::name);
-    if (row == snapshots->end() || row->on_volume != volume.name || row->stored_bytes != 0U)
-      return false;
-    parent = row->parent;
-  }
-  return parent.empty();
-}
-
 struct Blankness {
   bool is_blank = false;
   void fields(api::Schema& v) { v("blank", is_blank); }
 };
 
-bool is_blank(Cluster& cluster, const pb::Attach& request, const Row& volume) {
+bool is_blank(Cluster& cluster, const Row& volume) {
   const auto counted =
       cluster.get<Blankness>("MultiCluster/SpVolumeBlank/" + api::path_part(volume.name));
-  if (counted.ok()) return counted->is_blank;
-  const Code code = counted.error().code();
-  if (code == Code::unreachable || code == Code::transient || code == Code::timed_out) return false;
-  // During an upgrade, the management service may lack that call.
-  return value_or_empty(request.volume_context(), context_key::created_empty) == volume.global_id &&
-         stores_nothing(cluster, volume);
+  return counted.ok() && counted->is_blank;
 }
 
 Result<pb::Attached> attach_volume(Cluster& cluster, const pb::Attach& request) {
@@ -173,7 +148,7 @@ Result<pb::Attached> attach_volume(Cluster& cluster, const pb::Attach& request) 
   context[context_key::global_id] = row.global_id;
   if (is_copy(request))
     context[context_key::copied] = request.volume_context().at(context_key::copied);
-  if (request.capability().has_mount() && is_blank(cluster, request, row))
+  if (request.capability().has_mount() && is_blank(cluster, row))
     context[context_key::empty_bytes] = std::to_string(row.size_bytes);
   return answer;
 }

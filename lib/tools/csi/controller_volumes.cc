@@ -134,11 +134,8 @@ Result<pb::OneVolume> create_volume(Cluster& cluster, const pb::CreateVolume& re
   volume.set_id(id);
   volume.set_bytes(static_cast<int64_t>(row.size_bytes));
   if (request.has_source()) *volume.mutable_source() = request.source();
-  if (!request.capabilities(0).has_mount()) return answer;
-  if (request.has_source())
+  if (request.has_source() && request.capabilities(0).has_mount())
     (*volume.mutable_context())[context_key::copied] = copied_plainly;
-  else if (row.parent.empty())
-    (*volume.mutable_context())[context_key::created_empty] = row.global_id;
   return answer;
 }
 

@@ -14,8 +14,6 @@ inline constexpr char api_server_annotation[] = "sp-csi/api-server";  // of the 
 inline constexpr char share_name_prefix[] = "csi-";
 
 namespace context_key {
-// Of a volume: its global id, if it was created without a source and for a file system.
-inline constexpr char created_empty[] = "createdEmpty";
 // Of a volume and its attachments: it was created from a snapshot or from another volume.
 inline constexpr char copied[] = "copied";
 // Of an attachment over NFS: what to mount, as "IP:/NAME".

@@ -56,9 +56,12 @@ void check_peer(Site& site, Checks& checks) {
 // A computer without the hook says nothing of the computer that has it.
 void check_trial(Site& site, Checks& checks) {
   const Ledger& ledger = site.ledger();
-  if (ledger.work.phase != Phase::standby || !site.check_hook(ledger.plan.vm).ok()) return;
+  if (ledger.work.phase != Phase::standby || ledger.plan.vm.empty() ||
+      !site.check_hook(ledger.plan.vm).ok())
+    return;
   const Status tried = try_hook(site, true);
-  if (has_ready_action(site)) checks.add("ready", tried, "the hook could start each machine here");
+  if (site.check_vm_hook().ok())
+    checks.add("ready", tried, "the hook could start each machine here");
 }
 
 Status check_room(Site& site, const Members& members, Checks& checks) {
@@ -120,7 +123,8 @@ Status check(vcctl::Cluster& cluster, const Values& v) {
     if (hook.empty())
       checks.remark(key, "there is no hook: that is left to you");
     else
-      checks.add(key, site.check_hook(hook), hook + " can be run");
+      checks.add(key, key == std::string_view("vm") ? site.check_vm_hook() : site.check_hook(hook),
+                 hook + " can be run");
   }
   check_trial(site, checks);
   SP_TRY(const keeper::View view, cluster.look());

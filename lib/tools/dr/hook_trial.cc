@@ -27,17 +27,11 @@ Machines machines_to_come(const Site& site, const care::Estate& estate) {
 
 }  // namespace
 
-bool has_ready_action(Site& site) {
-  const std::string& name = site.ledger().plan.vm;
-  const auto hook = site.hook(name);
-  return !name.empty() && hook.ok() && sites::interface_of_hook(hook->path) >= 2;
-}
-
 Status try_hook(Site& site, bool stores) {
   if (site.ledger().plan.vm.empty()) return {};
   sites::HookTrial trial{.hook = site.ledger().plan.vm};
-  Status tried = site.check_hook(trial.hook);
-  if (tried.ok() && has_ready_action(site)) {
+  Status tried = site.check_vm_hook();
+  if (tried.ok()) {
     SP_TRY(const keeper::View view, site.cluster().look());
     const Machines machines = machines_to_come(site, view.estate);
     if (machines.empty())

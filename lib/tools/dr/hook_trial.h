@@ -6,10 +6,7 @@
 
 namespace sp::dr {
 
-// Whether the hook of this computer has the action `ready`.
-bool has_ready_action(Site& site);
-
-// Checks that the hook can be run, and calls `ready` for each machine that has a point here.
+// Checks the file of the hook, and calls `ready` for each machine that has a point here.
 // With `stores`, the other site can learn the result.
 Status try_hook(Site& site, bool stores);
 

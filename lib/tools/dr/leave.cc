@@ -253,7 +253,7 @@ Result<std::vector<std::string>> check_destination(Site& site, const Members& me
   if (!heard.ok()) return heard.error();
   // Once the machines are stopped, only a trial that has failed is a reason to go back.
   if (!heard->untried_hook.empty() && !site.ledger().is_at(Phase::stopping))
-    (has_ready_action(site) ? heard->concerns : heard->remarks).push_back(heard->untried_hook);
+    heard->concerns.push_back(heard->untried_hook);
   const bool may_be_forced = heard->obstacles.empty();
   std::ranges::copy(heard->concerns,
                     std::back_inserter(v.force ? heard->remarks : heard->obstacles));

@@ -21,19 +21,17 @@ std::string ids_text(const std::vector<std::string>& ids) {
   return ids.empty() ? "" : fmt::format("~{}", fmt::join(ids, " ~"));
 }
 
+bool says_off(const HookEnd& end) { return end.exit_code == exit_code_off; }
+
 // The hook of a plan, for the machines of one mode.
 class VmHook {
  public:
   static Result<VmHook> open(Site& site, const char* mode) {
     VmHook hook(site, mode);
     SP_TRY(hook.call_, site.hook(site.ledger().plan.vm));
-    hook.knows_off_ = sites::interface_of_hook(hook.call_.path) >= 2;
     hook.at_once_ = site.ledger().plan.at_once.value_or(sites::at_once_of_hook(hook.call_.path));
     return hook;
   }
-
-  bool knows_off() const { return knows_off_; }
-  bool says_off(const HookEnd& end) const { return knows_off_ && end.exit_code == exit_code_off; }
 
   Result<std::vector<HookEnd>> run(const char* action, const Machines& machines) const {
     std::vector<Hook> calls;
@@ -60,7 +58,6 @@ class VmHook {
   const char* mode_;
   Hook call_;
   size_t at_once_ = 1;
-  bool knows_off_ = false;
 };
 
 class FailedCalls {
@@ -92,24 +89,15 @@ std::vector<Machines> in_groups(Machines machines) {
   return groups;
 }
 
-void say_stays_off(const Machine& machine) {
-  warn(machine.entity + " was off, and stays off: --all starts it");
-}
-
 // Returns those that have begun to start.
 Result<Machines> start_group(const VmHook& hook, Machines group, FailedCalls& failed) {
-  std::erase_if(group, [&](const Machine& machine) {
-    if (machine.was != Was::off || hook.knows_off()) return false;
-    say_stays_off(machine);
-    return true;
-  });
   SP_TRY(const std::vector<HookEnd> ends, hook.run("start", group));
   Machines started;
   for (size_t index = 0; index < group.size(); ++index) {
     if (ends[index].status.ok())
       started.push_back(std::move(group[index]));
-    else if (hook.says_off(ends[index]) && group[index].was != Was::on)
-      say_stays_off(group[index]);
+    else if (says_off(ends[index]) && group[index].was != Was::on)
+      warn(group[index].entity + " was off, and stays off: --all starts it");
     else
       failed.add(ends[index].status);
   }
@@ -225,20 +213,11 @@ Result<std::vector<Was>> ask_power(Site& site, const Machines& machines) {
   const auto is_attached = [&](const Machine& machine) {
     return std::ranges::any_of(machine.ids, [&](const auto& id) { return attached.contains(id); });
   };
-  const auto is_asked = [&](const Machine& machine) {
-    return hook.knows_off() || !is_attached(machine);
-  };
-  Machines asked;
-  std::ranges::copy_if(machines, std::back_inserter(asked), is_asked);
-  SP_TRY(const std::vector<HookEnd> ends, hook.run("check", asked));
+  SP_TRY(const std::vector<HookEnd> ends, hook.run("check", machines));
   std::vector<Was> power;
-  auto end = ends.begin();
-  for (const Machine& machine : machines) {
-    bool is_off = false;
-    if (is_asked(machine)) {
-      is_off = hook.says_off(*end) || (end->exit_code > 0 && !is_attached(machine));
-      ++end;
-    }
+  for (size_t index = 0; index < machines.size(); ++index) {
+    const HookEnd& end = ends[index];
+    const bool is_off = says_off(end) || (end.exit_code > 0 && !is_attached(machines[index]));
     power.push_back(is_off ? Was::off : Was::on);
   }
   return power;

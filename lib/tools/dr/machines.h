@@ -2,8 +2,8 @@
 // group overlap only if the plan or the hook says so. A call that fails or hangs ends no other call
 // of its group.
 //
-// A hook of interface 1 gets only the calls of version 0.3.0. A hook of interface 2 also gets
-// `ready`, and `start` for a machine that was off; with exit code 90 it says that a machine is off.
+// The hook also gets `start` for a machine that was off. With exit code 90 it says that a machine
+// is off.
 // Without a hook nothing is called. Thread rule: the command's.
 #pragma once
 #include <string>

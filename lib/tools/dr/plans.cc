@@ -12,9 +12,6 @@ namespace sp::dr {
 
 namespace {
 
-// With a lower level a node may be unable to read the key `at-once`.
-constexpr int64_t at_once_feature_level = 11;
-
 bool is_for_programs(Site& site) {
   return site.cluster().remote().output.format == cli::Format::json;
 }
@@ -141,14 +138,7 @@ Status set(vcctl::Cluster& cluster, const Values& v) {
 
 Status set_plan(vcctl::Cluster& cluster, const Values& v, const std::string& text) {
   SP_TRY(const sites::DrPlan plan, sites::parse_plan(v.plan, text, v.file));
-  if (plan.at_once) {
-    SP_TRY(const api::Value status, cluster.get("SpStatus"));
-    if (status["cluster"]["featureLevel"].integer_or_zero() < at_once_feature_level)
-      return Error(Code::refused,
-                   fmt::format("the key 'at-once' needs feature level {}: leave it out, or finish "
-                               "the upgrade with 'sp-node raise-level'",
-                               at_once_feature_level));
-  }
+  SP_CHECK(check_vm_interface(cluster, plan));
   const auto work = [&]() -> Status {
     SP_TRY(const vcctl::Bucket bucket, cluster.read(sites::dr_bucket));
     care::Tags changes = {{"plan." + v.plan, text}}, after = bucket.pairs;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "backup/sites/dr_hook_file.h"
 #include "cluster/map/clock.h"
 
 namespace sp::dr {
@@ -33,6 +34,12 @@ Result<sites::Outages> outages_of(vcctl::Cluster& cluster) {
   if (row["featureLevel"].integer_or_zero() >= map::level_of_outages)
     outages.count = static_cast<uint32_t>(row["outages"].integer_or_zero());
   return outages;
+}
+
+Status check_vm_interface(vcctl::Cluster& cluster, const sites::DrPlan& plan) {
+  if (plan.vm.empty()) return {};
+  SP_TRY(const cli::Config config, cluster.remote().config());
+  return sites::check_hook_interface(hook_path(config.path, plan.vm));
 }
 
 // It needs no policies, which may have faults.
@@ -135,6 +142,11 @@ Status Site::check_hook(const std::string& hook) {
   if (hook.empty()) return {};
   SP_TRY(const cli::Config config, cluster_->remote().config());
   return dr::check_hook(hook_path(config.path, hook));
+}
+
+Status Site::check_vm_hook() {
+  SP_CHECK(check_hook(ledger_.plan.vm));
+  return check_vm_interface(*cluster_, ledger_.plan);
 }
 
 Result<Hook> Site::hook(const std::string& name) {

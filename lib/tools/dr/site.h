@@ -42,6 +42,7 @@ class Site {
   Result<sites::Objections> ask_obstacles(const Members& members);
 
   Status check_hook(const std::string& hook);  // empty: there is none, which is well
+  Status check_vm_hook();                      // also that it declares its interface
   Result<Hook> hook(const std::string& name);  // a call of it, without arguments
   HookRules hook_rules();                      // for one call at a time
   Status run_hook(const std::string& name, std::vector<std::string> arguments);
@@ -69,6 +70,8 @@ class Site {
 };
 
 Result<sites::Outages> outages_of(vcctl::Cluster& cluster);  // Code::unreachable: no quorum
+// sites::check_hook_interface() for the hook `vm` of this computer, if it has one.
+Status check_vm_interface(vcctl::Cluster& cluster, const sites::DrPlan& plan);
 Status remove_gates(vcctl::Cluster& cluster, const std::string& plan);
 
 // Code::refused, with one reason on each line.

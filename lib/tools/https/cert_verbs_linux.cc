@@ -35,8 +35,8 @@ Result<wire::TrustList> trust_with_keys(const cli::Config& config, NodeId node) 
   SP_TRY(wire::TrustList trust, cli::host_trust(config, node));
   if (!trust.nodes.empty()) return trust;
   return Error(Code::not_found,
-               "this host does not have the keys of the nodes. Run the command on a node. The "
-               "cluster needs feature level 9: see sp-tls(7)");
+               "this host does not have the keys of the nodes. Run the command on a node: "
+               "see sp-tls(7)");
 }
 
 }  // namespace

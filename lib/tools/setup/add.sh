@@ -169,7 +169,6 @@ job_add() {
     print_facts "$node" "$(node_at "${address[node]}")"
   done >"$stage/facts"
   make_plan add "${groups[@]/#/--group=}" "$stage/facts" "$stage/sp.toml"
-  check_level_for_journals
   check_copies
   for node in "${planned_nodes[@]}"; do check_addition "$node"; done
   if [ -n "$dry_run" ]; then

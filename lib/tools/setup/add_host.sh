@@ -115,7 +115,6 @@ job_add_host() {
   open_session
   list_computers
   need_admin
-  has_level 9 || fail 5 "hosts need feature level 9; see sp-upgrade(7)"
   meet_servers
   for server in "${servers[@]}"; do check_host "$server"; done
   if [ -n "$dry_run" ]; then

@@ -1,7 +1,10 @@
 #include "tools/setup/cluster_view.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
+#include "platform/base/versions.h"
 #include "tools/cli/remote.h"
 
 namespace sp::setup {
@@ -28,7 +31,7 @@ void ClusterView::Disk::fields(api::Schema& v) {
   v("serverId", server_number);
   v("device", device, api::as::optional);
   v("ssd", is_flash);
-  v("state", state, api::as::newer);
+  v("state", state);
   v("serial", serial);
 }
 
@@ -49,7 +52,6 @@ void ClusterView::Services::fields(api::Schema& v) {
 }
 
 void ClusterView::Summary::Cluster::fields(api::Schema& v) {
-  v("quorum", has_quorum);
   v("featureLevel", feature_level);
   v("time", time_s);
   v("activeMgmt", active_mgmt);
@@ -131,7 +133,6 @@ Result<ClusterUse> view_use(cli::Remote& remote) {
 }
 
 Result<ClusterView> view_cluster(cli::Remote& remote) {
-  constexpr int64_t first_level_with_hosts = 9;
   api::Value::Object answers;
   // The status comes after the services, so it knows each restart that they show.
   for (const char* call :
@@ -139,13 +140,17 @@ Result<ClusterView> view_cluster(cli::Remote& remote) {
     SP_TRY(api::Value answer, remote.get(call));
     answers.emplace_back(call, std::move(answer));
   }
-  SP_TRY(const auto summary, api::decode<ClusterView::Summary>(answers.back().second));
-  if (!summary.cluster.has_quorum)
+  const api::Value& cluster = answers.back().second["cluster"];
+  if (!cluster["quorum"].boolean_or_false())
     return Error(Code::unreachable, "the cluster has no quorum. See sp-recovery(7)");
-  if (summary.cluster.feature_level >= first_level_with_hosts) {
-    SP_TRY(api::Value hosts, remote.get("SpHostsList"));
-    answers.emplace_back("SpHostsList", std::move(hosts));
-  }
+  if (const int64_t level = cluster["featureLevel"].integer_or_zero(); level < feature_level_least)
+    return Error(Code::refused,
+                 fmt::format("the cluster runs with feature level {0}, and this release needs {1}; "
+                             "nothing was changed. First install release 0.4.0 on all computers, "
+                             "and run 'sp-node raise-level {1}'. See sp-upgrade(7)",
+                             level, feature_level_least));
+  SP_TRY(api::Value hosts, remote.get("SpHostsList"));
+  answers.emplace_back("SpHostsList", std::move(hosts));
   return api::decode<ClusterView>(api::Value(std::move(answers)));
 }
 

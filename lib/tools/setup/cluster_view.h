@@ -1,5 +1,5 @@
 // ClusterView: what sp-setup needs to know about a running cluster. A plain value. It comes from
-// calls that release 0.2.0 answers too, because an upgrade begins with the old services.
+// calls that the previous release answers too, because an upgrade begins with the old services.
 #pragma once
 #include <map>
 #include <string>
@@ -30,7 +30,7 @@ struct ClusterView {
   struct Disk {
     DiskId id = 0;
     uint32_t server_number = 0;  // node + 1000 * (instance - 1)
-    std::string device;          // before version 0.4: empty while it is down
+    std::string device;
     bool is_flash = false;
     std::string state = "up", serial{};
     bool is_up() const { return state == "up" || state == "draining"; }
@@ -57,7 +57,6 @@ struct ClusterView {
   };
   struct Summary {
     struct Cluster {
-      bool has_quorum = false;
       uint32_t feature_level = 0;
       int64_t time_s = 0;
       std::optional<NodeId> active_mgmt;
@@ -110,6 +109,7 @@ struct ClusterUse {
 NodeId computer_of_client(const ClusterView& view, uint32_t client);
 
 // Code::unreachable without a quorum.
+// Code::refused: the cluster runs with a lower feature level than this release can work beside.
 Result<ClusterView> view_cluster(cli::Remote& remote);
 Result<ClusterUse> view_use(cli::Remote& remote);
 

@@ -12,8 +12,6 @@ namespace sp::setup {
 
 namespace {
 
-constexpr uint32_t level_of_forgotten_servers = 11;
-
 std::optional<DiskNote> last_note(const ConfigText& file, DiskId disk) {
   std::optional<DiskNote> last;
   for (const DiskNote& note : file.disk_notes())
@@ -64,7 +62,7 @@ Status note_leaving(ConfigText& file, const ClusterView& view, const std::vector
 }
 
 // The servers that the node has in the end, and those that end.
-Status add_server_steps(Layout& layout, const ClusterView& view, NodeId id) {
+void add_server_steps(Layout& layout, const ClusterView& view, NodeId id) {
   const cli::NodeConfig& node = layout.final_file->config().nodes.at(id);
   for (const auto& [instance, server] : node.servers)
     layout.steps.push_back(fmt::format("server {} {} {}", id, instance, server.port));
@@ -74,14 +72,8 @@ Status add_server_steps(Layout& layout, const ClusterView& view, NodeId id) {
     if (node.servers.contains(instance) ||
         !view.services.servers.contains(std::to_string(id + 1000 * (instance - 1))))
       continue;
-    if (view.summary.cluster.feature_level < level_of_forgotten_servers)
-      return Error(
-          Code::refused,
-          fmt::format("server {} of {} would end, which needs feature level {}. See sp-upgrade(7)",
-                      instance, node.name, level_of_forgotten_servers));
     layout.steps.push_back(fmt::format("end {} {}", id, instance));
   }
-  return {};
 }
 
 void remark_on_siblings(Layout& layout, const ClusterView& view, const ClusterView::Disk& disk,
@@ -110,7 +102,7 @@ Status add_leaving(Layout& layout, const ClusterView& view, const std::vector<Di
     if (!is_reused)
       layout.steps.push_back(fmt::format("restart {} {}", place.node, disk->server()));
   }
-  for (const NodeId node : nodes) SP_CHECK(add_server_steps(layout, view, node));
+  for (const NodeId node : nodes) add_server_steps(layout, view, node);
   return {};
 }
 

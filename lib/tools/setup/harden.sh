@@ -27,7 +27,6 @@ insist() {
 
 close_after_upgrade() {
   local point
-  has_level 9 || return 0
   for point in "${inner_points[@]}"; do
     if [ -n "$dry_run" ]; then
       is_closed "$point" >/dev/null || echo "would run: sp-security ${step_of[$point]}"
@@ -190,7 +189,6 @@ job_harden() {
   list_computers
   need_admin
   check_skipped
-  has_level 9 || fail 5 "hardening needs feature level 9; see sp-upgrade(7)"
   ! only_uses_volumes "$own" ||
     fail 2 "this node only uses volumes, and will lose the right to manage the cluster:" \
       "run it on a management node"

@@ -38,11 +38,6 @@ format_journal_drive() {
 check_journals() { if_journals_are_new check_journal_drive "$1"; }
 make_journals() { if_journals_are_new format_journal_drive "$1"; }
 
-check_level_for_journals() {
-  [ -z "$(planned journal)" ] || has_level 11 ||
-    fail 5 "journals need feature level 11, and nothing was changed. See sp-upgrade(7)"
-}
-
 attach_journals() { # node
   local pair
   for pair in $(planned "journal $1" | cut -d' ' -f2-); do

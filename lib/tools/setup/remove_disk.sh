@@ -219,7 +219,6 @@ job_replace_disk() {
   meet_servers
   print_facts "${servers[0]}" "$node" >"$stage/facts"
   make_plan replace "${groups[@]/#/--group=}" "$stage/facts" "$stage/sp.toml" "${old[@]}"
-  check_level_for_journals
   check_copies
   check_addition "$node"
   check_room "$node"

@@ -113,7 +113,7 @@ class Bookkeeper {
   }
   Period window() const { return {day_.begin, day_.end + minutes_ahead}; }
 
-  // Below feature level 10, a member knows the id of a volume that has moved there only while that
+  // A member knows the id of a volume that moved there before feature level 10 only while that
   // volume exists. Then its snapshots name another parent. So a parent that exists counts first,
   // then that of yesterday.
   std::string parent_of(const std::string& id) const {

@@ -111,8 +111,6 @@ struct Checked {
 
 Result<Checked> check_text(Cluster& cluster, const std::string& text, const std::string& file) {
   SP_TRY(care::Config parsed, care::parse_config(text, file));
-  SP_TRY(const uint32_t level, feature_level(cluster));
-  SP_CHECK(care::check_level(parsed, level));
   SP_TRY(const keeper::View view, cluster.look(std::move(parsed)));
   SP_TRY(const uint64_t store_bytes, store_bytes_with(cluster, text));
   Checked checked{care::demands_of(view.estate, store_bytes)};
@@ -191,11 +189,6 @@ Status edit_config(Cluster& cluster, const Values& v, const Bucket& stored) {
 }
 
 }  // namespace
-
-Result<uint32_t> feature_level(Cluster& cluster) {
-  SP_TRY(const api::Value status, cluster.get("SpStatus"));
-  return static_cast<uint32_t>(status["cluster"]["featureLevel"].integer_or_zero());
-}
 
 Status check_config_words(const Values& v) {
   const bool stores = v.action == "set" || v.action == "edit";

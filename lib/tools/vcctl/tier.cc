@@ -34,11 +34,8 @@ Result<bool> has_tiers(Cluster& cluster) {
   const std::string text = stored.value(care::config_key);
   if (text.empty()) return false;
   SP_TRY(const care::Config config, care::parse_config(text, "config"));
-  if (std::ranges::any_of(config.policies, [](auto& pair) { return !pair.second.tier.empty(); })) {
-    SP_TRY(const uint32_t level, feature_level(cluster));
-    SP_CHECK(care::check_level(config, level));
+  if (std::ranges::any_of(config.policies, [](auto& pair) { return !pair.second.tier.empty(); }))
     return true;
-  }
   SP_TRY(const Bucket lock, cluster.read(sites::tier_lock_bucket));
   return lock.exists;
 }

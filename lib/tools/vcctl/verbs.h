@@ -32,7 +32,6 @@ Status clone(Cluster& cluster, const Values& values);
 Status end(Cluster& cluster, const Values& values);
 
 Result<bool> is_active_here(Cluster& cluster);  // the management service of this node
-Result<uint32_t> feature_level(Cluster& cluster);
 bool wants_json(Cluster& cluster);
 void warn(const std::string& text);  // to standard error
 

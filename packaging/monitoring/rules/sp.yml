@@ -924,16 +924,6 @@ groups:
           when: 'The set of disks that a template uses (its placement group) has too few disks or fault sets (failure domains).'
           fix: 'sp-placement list'
           see: 'PLACEMENT'
-      - alert: UpgradeUnfinished
-        expr: |
-          max by (cluster) (last_over_time(sp_findings{code="UPGRADE", severity="warning"}[30s])) > 0
-        for: 1h
-        labels: {severity: warning, source: management}
-        annotations:
-          summary: 'something waits for nodes to be upgraded'
-          when: 'A function of the cluster is waiting, because some nodes run an older version.'
-          fix: 'sp-status'
-          see: 'UPGRADE'
       - alert: CertificateTrouble
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="CERTIFICATE", severity="warning"}[30s])) > 0
