@@ -153,7 +153,7 @@ bool Schema::read_object(Key key, const Value& value, void* message,
 }
 
 void Schema::write(Fields::Limit& value) {
-  if (value == Fields::Limit{}) return void(writer_->text("-"));  // the first release refuses 0
+  if (value == Fields::Limit{}) return void(writer_->text("-"));
   writer_->raw(value.thousandths == 0 ? fmt::to_string(value.whole)
                                       : fmt::format("{}.{:03}", value.whole, value.thousandths));
 }

@@ -37,11 +37,8 @@ struct Exchange {
   std::optional<Response> response;
 };
 
-// The commands of the first release do not have the header.
 bool is_careful(const httplib::Request& request) {
-  if (request.has_header(rules_header))
-    return request.get_header_value(rules_header) != driver_rules;
-  return request.get_header_value("User-Agent").starts_with("cpp-httplib/");
+  return request.has_header(rules_header) && request.get_header_value(rules_header) != driver_rules;
 }
 
 Response refusal(std::string_view name, const std::string& description) {
@@ -219,7 +216,7 @@ class LibraryServer : public HttpServer {
     Request asked = origin_of(request, options_.tls.keyring.get(), options_.gate.get());
     asked.json = std::move(json);
     asked.careful = is_careful(request);
-    asked.by_default = !asked.careful && !request.has_header(rules_header);
+    asked.by_default = !request.has_header(rules_header);
     Response answer = ask_here(asked);
     if (!answer.active.empty() && wants_relay(request, asked, answer))
       answer =
