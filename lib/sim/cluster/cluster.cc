@@ -530,10 +530,6 @@ void Cluster::end_node(Node& node, Death death) {
 void Cluster::tend() {
   for (auto& node : nodes) {
     if (!node.belongs) continue;
-    if (node.beacon.up && !node.beacon.failure.empty()) {
-      end_beacon(node, Death::process);
-      start_beacon(node);
-    }
     tend_journals(node);
     auto& server = node.server;
     if (replaces_disks && !is_unattended && server && server->up && server->server->all_opened() &&
@@ -541,6 +537,15 @@ void Cluster::tend() {
       end_server(node, Death::process);
       start_server(node);
     }
+  }
+  restart_ended();
+}
+
+void Cluster::restart_ended() {
+  for (auto& node : nodes) {
+    if (!node.belongs || !node.beacon.up || node.beacon.failure.empty()) continue;
+    end_beacon(node, Death::process);
+    start_beacon(node);
   }
   for (auto& process : clients) {
     if (!process.up) continue;

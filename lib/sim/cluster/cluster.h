@@ -74,9 +74,10 @@ class Cluster : public ClusterProcesses {
   // An administrator who asked at that time of `history` was told now that the volume was taken
   // from everybody: by force, and not from those who attached meanwhile.
   void detached(VolumeId volume, uint64_t asked);
-  // What systemd and an administrator do now and then: ended processes are started again, failed
-  // attempts repeated, fenced clients freed.
-  void tend();
+  // What systemd does now and then: ended processes are started again, failed attempts repeated,
+  // fenced clients freed.
+  void restart_ended();
+  void tend();  // that, and what an administrator does about disks and journals
   // What sp-disk-init does to a disk that nobody has open, again until it succeeds;
   // `done` gets the uuid.
   void format_disk(const std::string& path, DiskId id, std::function<void(uint64_t uuid)> done);
