@@ -31,7 +31,7 @@ std::unique_ptr<Member> Member::start(io::Host& host, Options options, Events ev
   return std::make_unique<BeaconMember>(host, std::move(options), std::move(events));
 }
 
-BeaconMember::BeaconMember(io::Host& host, Options options, Events events)
+BeaconMember::BeaconMember(io::Host& host, Options options, Events events, const map::Map* known)
     : host_(host),
       quiet_host_{host.clock, host.reactor, host.random, host.disks,
                   host.net,   silent_,      host.buggify},
@@ -41,12 +41,18 @@ BeaconMember::BeaconMember(io::Host& host, Options options, Events events)
       connect_timer_(host.reactor),
       tick_timer_(host.reactor),
       fencing_timer_(host.reactor),
-      heard_(host.clock.now()) {
+      heard_(host.clock.now()),
+      is_onlooker_(known != nullptr),
+      leased_(heard_) {
   SP_ASSERT(!options_.beacons.empty());
   anchor_->events = std::move(events);
   options_.registration.id = options_.self.service;
   options_.registration.start_id = options_.self.start_id;
   if (map::is_host(options_.self.service.node)) start_as_host();
+  if (known != nullptr) {
+    networks_.follow(*known);
+    draw_beacon();
+  }
   connect_next();
   arm_tick();
 }
@@ -58,7 +64,7 @@ BeaconMember::~BeaconMember() { anchor_->alive = false; }
 void BeaconMember::connect_next() {
   const io::Address& address = options_.beacons[next_beacon_];
   const bool has_choice = !own_ips_.empty() && options_.beacons.size() > 1;
-  attempt_ = host_.net.connect_from({keys_ ? "" : address.host}, address,
+  attempt_ = host_.net.connect_from({roams() ? "" : address.host}, address,
                                     has_choice ? own_address_timeout : limits::connect_timeout,
                                     [this](Result<std::unique_ptr<io::Socket>> socket) {
                                       if (socket.ok())
@@ -157,10 +163,10 @@ void BeaconMember::on_ready() {
     return;
   }
   if (!may_use_beacon(connection_->peer()))
-    return drop_connection(keys_ ? "the node of this beacon is confined"
+    return drop_connection(roams() ? "the node of this beacon is confined"
                                  : "the beacon there belongs to another node");
   host_.log.info("connected", {{"beacon", options_.beacons[next_beacon_].text()}});
-  if (!keys_) next_beacon_ = 0;  // the next time from the front again
+  if (!roams()) next_beacon_ = 0;  // the next time from the front again
   served_ = host_.clock.now();
   refusals_ = 0;
   told_refused_ = false;
@@ -197,7 +203,7 @@ void BeaconMember::on_closed(const Error& why) {
   lease_requests_.clear();
   if (was_ready) {  // the nearest one first: it is most likely starting again
     attempt_.reset();
-    if (keys_) draw_beacon();
+    if (roams()) draw_beacon();
     next_beacon_ = 0;
     connect_timer_.arm(backoff_, [this] { connect_next(); });
     backoff_ = std::min<io::Duration>(backoff_ * 2, limits::reconnect_backoff_max);
@@ -247,7 +253,7 @@ void BeaconMember::fail_sent(const Error& why) {
 
 // Hosts start no round, and thousands of them should not report at the same moment.
 void BeaconMember::arm_tick() {
-  tick_timer_.arm(keys_ ? io::beat_interval : io::until_beat(host_.clock, io::beat_interval),
+  tick_timer_.arm(roams() ? io::beat_interval : io::until_beat(host_.clock, io::beat_interval),
                   [this] { tick(); });
 }
 
@@ -257,6 +263,11 @@ void BeaconMember::tick() {
     map_.volumes.pack(rows_packed_per_tick);
     map_.lineages.pack(rows_packed_per_tick);
   }
+  tend_onlooker();
+  // A beacon that hangs takes connections, and never answers.
+  if (is_onlooker_ && connection_ && !connected() &&
+      host_.clock.now() - heard_ > limits::connect_timeout)
+    return drop_connection("the beacon does not answer");
   if (connected()) {
     if (host_.clock.now() - heard_ > limits::beacon_silent_after) {
       drop_connection("the beacon does not answer");
@@ -265,6 +276,8 @@ void BeaconMember::tick() {
     const auto anchor = anchor_;
     if (keys_)
       tick_as_host();
+    else if (is_onlooker_)
+      tick_as_onlooker();
     else if (!SP_BUGGIFY(member_reports_late, host_))
       send_lease_request();
     if (!anchor->alive) return;
@@ -457,6 +470,7 @@ void BeaconMember::confirm(uint64_t index, io::Duration timeout, Callback<void(S
 }
 
 void BeaconMember::reports(Callback<void(Result<std::vector<ServiceReport>>)> done) {
+  if (looks_on()) return onlooker_->reports(std::move(done));
   const uint64_t number = ++last_request_;
   PendingReports& pending = reports_[number];
   pending.done = std::move(done);
@@ -531,8 +545,13 @@ void BeaconMember::on_map(Bytes bytes, uint64_t index) {
     return;  // another beacon that is behind: its deltas will bring it past ours, until then ours
              // is newer
   told_past_ = false;
-  map_ = std::move(*map);
-  map_.index = told_index_ = index;
+  map->index = index;
+  take_map(std::move(*map));
+}
+
+void BeaconMember::take_map(map::Map map) {
+  map_ = std::move(map);
+  told_index_ = map_.index;
   write_places_.note(map_, options_.self.service);
   has_new_addresses_ = true;
   look_for_removal();
@@ -558,7 +577,10 @@ void BeaconMember::on_delta(Bytes bytes, uint64_t from_index, uint64_t index) {
     changes.push_back(std::move(*change));
   }
   if (!knows_eras(eras)) return leave_other_past();
-  if (index <= map_.index) return;
+  if (index > map_.index) take_changes(changes, index);
+}
+
+void BeaconMember::take_changes(const std::vector<map::Change>& changes, uint64_t index) {
   const Awaited awaited = awaited_of(map_, changes, options_.self.service);
   has_new_addresses_ = has_new_addresses_ || may_change_addresses(map_, changes);
   for (const map::Change& change : changes) {
@@ -581,6 +603,7 @@ void BeaconMember::on_lease_grant(const Message& message) {
   const auto grant = wire::decode<wire::LeaseGrant>(message.body, connection_->protocol());
   if (!grant) return drop_connection("malformed message");
   take_time(grant->time);
+  if (is_onlooker_) served_ = leased_ = host_.clock.now();
   const auto sent = static_cast<int64_t>(grant->sent_ns);
   const auto length = std::min<uint64_t>(
       grant->length_ns, static_cast<uint64_t>(io::Duration(limits::lease_length).count()));
@@ -594,7 +617,7 @@ void BeaconMember::on_lease_grant(const Message& message) {
     const io::Instant from =
         SP_PLANTED_BUG(member_lease_from_grant) ? host_.clock.now() : io::Instant{sent};
     lease_until_ = std::max(lease_until_, from + io::Duration(length));
-    served_ = host_.clock.now();
+    served_ = leased_ = host_.clock.now();
     write_places_.note_lease(served_, told_index_);
     const bool follows = map_.index != 0 && std::exchange(has_new_addresses_, false);
     if (follows) networks_.follow(map_);

@@ -15,12 +15,14 @@ namespace sp::member {
 
 class BeaconMember final : public Member {
  public:
-  BeaconMember(io::Host& host, Options options, Events events);
+  // With `known`, the map that its service has, it is an onlooker (beacon_member_onlooker.cc).
+  BeaconMember(io::Host& host, Options options, Events events, const map::Map* known = nullptr);
   ~BeaconMember() override;
 
   const map::Map& map() const override { return map_; }
   bool connected() const override { return connection_ && connection_->ready(); }
   io::Instant lease_until() const override { return lease_until_; }
+  bool looks_on() const override;
   wire::ClusterTime time() const override;
   std::string waits_for() const override;
   void command(const map::Command& command, Callback<void(Result<uint64_t>)> done) override;
@@ -83,6 +85,8 @@ class BeaconMember final : public Member {
   void on_map_piece(const wire::Message& message, bool full);
   void on_map(Bytes bytes, uint64_t index);
   void on_delta(Bytes bytes, uint64_t from_index, uint64_t index);
+  void take_map(map::Map map);
+  void take_changes(const std::vector<map::Change>& changes, uint64_t index);
   void on_lease_grant(const wire::Message& message);
   void on_refused(const wire::Message& message);
   void take_time(const wire::ClusterTime& time);
@@ -102,9 +106,15 @@ class BeaconMember final : public Member {
   // beacon_member_host.cc
   void start_as_host();
   void draw_beacon();
+  std::vector<io::Address> beacons_by_map() const;  // of other nodes that are not confined
   void learn_all_beacons();
+  bool roams() const { return keys_ || is_onlooker_; }  // it may use any beacon
   bool may_use_beacon(const wire::Identity& peer) const;
   void tick_as_host();
+  // beacon_member_onlooker.cc
+  void tend_onlooker();
+  void tick_as_onlooker();
+  void follow_onlooker(const std::vector<map::Change>& changes);
 
   io::Host& host_;
   Log silent_ = Log::nowhere();
@@ -157,6 +167,11 @@ class BeaconMember final : public Member {
   std::optional<KeyKeeper> keys_;  // only a host that is no node has one
   io::Instant reported_, served_;  // the newest request for a lease, and the newest lease
   WritePlaces write_places_;
+
+  bool is_onlooker_ = false;
+  io::Instant leased_;  // the newest lease, or the start; of an onlooker: the newest answer
+  std::unique_ptr<BeaconMember> onlooker_;
+  bool onlooker_is_followed_ = false;  // map_ has all that it has told
 };
 
 }  // namespace sp::member

@@ -24,10 +24,25 @@ void BeaconMember::start_as_host() {
 // just failed is tried last.
 void BeaconMember::draw_beacon() {
   std::vector<io::Address>& beacons = options_.beacons;
+  const bool is_first = map_.index == 0 && (!is_onlooker_ || served_ == io::Instant{});
   std::swap(beacons[next_beacon_], beacons.back());
-  for (size_t left = beacons.size() - (map_.index == 0 ? 0 : 1); left > 1; --left)
+  for (size_t left = beacons.size() - (is_first ? 0 : 1); left > 1; --left)
     std::swap(beacons[left - 1], beacons[host_.random.below(left)]);
   next_beacon_ = 0;
+}
+
+std::vector<io::Address> BeaconMember::beacons_by_map() const {
+  std::vector<io::Address> beacons;
+  for (const auto& [id, node] : map_.nodes) {
+    const auto address = io::Address::parse(node.address);
+    if (!address.ok() || id == options_.self.service.node ||
+        map::is_confined(map::roles_of(map_, id)))
+      continue;
+    for (const std::string& ip : map::ips_of(node)) {
+      if (!ip.empty()) beacons.push_back({ip, address->port});
+    }
+  }
+  return beacons;
 }
 
 // So a host finds nodes that were added after its sp.toml was written.
@@ -36,13 +51,7 @@ void BeaconMember::learn_all_beacons() {
   const auto add = [&beacons](const io::Address& address) {
     if (std::ranges::count(beacons, address) == 0) beacons.push_back(address);
   };
-  for (const auto& [id, node] : map_.nodes) {
-    const auto address = io::Address::parse(node.address);
-    if (!address.ok() || map::is_confined(map::roles_of(map_, id))) continue;
-    for (const std::string& ip : map::ips_of(node)) {
-      if (!ip.empty()) add({ip, address->port});
-    }
-  }
+  for (const io::Address& address : beacons_by_map()) add(address);
   for (const io::Address& address : configured_beacons_) add(address);
   options_.beacons = std::move(beacons);
   next_beacon_ = 0;
@@ -50,7 +59,7 @@ void BeaconMember::learn_all_beacons() {
 
 // The beacon of a confined node could supply a false map.
 bool BeaconMember::may_use_beacon(const wire::Identity& peer) const {
-  if (keys_) return !map::is_confined(networks_.trust().list().roles_of(peer.service.node));
+  if (roams()) return !map::is_confined(networks_.trust().list().roles_of(peer.service.node));
   return !peer.has_node_key || peer.service.node == options_.self.service.node;
 }
 

@@ -36,6 +36,7 @@ void BeaconMember::take_time(const wire::ClusterTime& time) {
 }
 
 wire::ClusterTime BeaconMember::time() const {
+  if (looks_on()) return {.now_ms = onlooker_->time().now_ms};  // nothing is due without a lease
   const int64_t since_ms =
       std::chrono::duration_cast<std::chrono::milliseconds>(host_.clock.now() - time_told_).count();
   wire::ClusterTime time = time_;

@@ -13,6 +13,8 @@
 // beacon, other services to that of their node) and registers again with the same start id.
 //   While it is away, map and lease simply grow old. Commands in flight across a loss end with
 //   Code::timed_out when their outcome is unknown.
+// - While the beacon of its node gives it no lease, a service other than a server takes the map and
+//   the reports from the beacon of another node: it *looks on*.
 // Thread rule: one reactor; callbacks never inside a call.
 #pragma once
 #include <cstdint>
@@ -77,6 +79,7 @@ class Member : public View {
 
   virtual bool connected() const = 0;
   virtual io::Instant lease_until() const = 0;  // in the past when there is none
+  virtual bool looks_on() const { return false; }  // at a beacon that follows a leader
   // Agreed, applied, and this Member's map has reached it when ok (the value is its index).
   // Refusals carry the Code that map/command.h names; Code::unreachable: no leader;
   // Code::timed_out: outcome unknown, ask the map.

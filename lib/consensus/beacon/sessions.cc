@@ -147,7 +147,8 @@ Sessions::Sessions(io::Host& host, Links& links, NodeId self, Events events)
 // connections
 
 bool Sessions::ready(LinkId id, const wire::Identity& peer) {
-  if (peer.service.node != self_) {
+  if (peer.service.node != self_ &&
+      (peer.service.kind == ServiceKind::server || links_.is_confined(self_))) {
     host_.log.warning("service refused",
                       {{"service", wire::service_text(peer.service)},
                        {"why", "a service registers with the beacon of its own node"}});
@@ -249,6 +250,8 @@ void Sessions::message(LinkId id, const Message& message) {
     case MessageType::lease_request: {
       auto request = wire::decode<wire::LeaseRequest>(message.body, links_.protocol(id));
       if (!request) return malformed();
+      if (session.identity.service.node != self_)
+        return answer_onlooker(id, session, request->sent_ns);
       // Others wait for a change to be in force, or a cut to be settled.
       const bool tells = request->report.fenced_index > session.report.fenced_index ||
                          request->report.settled_index > session.report.settled_index;
@@ -335,6 +338,10 @@ void Sessions::register_service(LinkId id, Session& session, const Message& mess
     return end(id, false);
   }
   if (refuse_older(id, session, registration->feature_level)) return;
+  if (session.identity.service.node != self_) {
+    if (!session.onlooker) session.onlooker = std::move(*registration);
+    return;
+  }
   if (has_number_of_host(map_, session.identity.service))
     return refuse(id, session, number_of_host);
   if (!hold_back(id, session, *registration)) take_in(id, session, std::move(*registration));
@@ -397,6 +404,8 @@ void Sessions::command(LinkId id, Session& session, const Message& message) {
       witness->refused(*map_, *decoded, session.identity.service);
     reply(Error(Code::not_authorised, why));
   };
+  if (session.identity.service.node != self_)
+    return forbid("a service proposes commands to the beacon of its own node");
   if (!may_propose(session.identity.service, *decoded)) {
     return forbid("a " + std::string(wire::role_name(session.identity.service.kind)) +
                   " may not propose " + std::string(map::name(*decoded)));
@@ -427,8 +436,8 @@ void Sessions::send_pieces(LinkId id, Session& session, uint64_t from_index, uin
 }
 
 VolumeId Sessions::named_by(const Session& session) {
-  if (!session.registration->part) return 0;
-  const std::string& name = session.registration->part->volume;
+  if (!session.view()->part) return 0;
+  const std::string& name = session.view()->part->volume;
   if (!name.starts_with('~')) return events_.volume_named(name);
   const map::Volume* const row = map_->find_volume(name);
   return row == nullptr ? 0 : row->id;
@@ -436,13 +445,13 @@ VolumeId Sessions::named_by(const Session& session) {
 
 void Sessions::send_map(LinkId id, Session& session) {
   const ServiceId service = session.identity.service;
-  if (session.registration->part && service.kind == ServiceKind::client &&
+  if (session.view()->part && service.kind == ServiceKind::client &&
       map_->cluster.feature_level >= level_of_map_parts) {
     if (!session.part) session.part.emplace(client_of(service.node, service.instance));
     return send_pieces(id, session, 0, map_->index,
                        map::encode(session.part->begin(*map_, named_by(session)), false));
   }
-  const size_t view = view_of(*session.registration);
+  const size_t view = view_of(*session.view());
   const bool with_buckets = (view & view_buckets) != 0;
   std::vector<std::byte>& encoded = encoded_map_[view];
   if (encoded.empty())
@@ -455,7 +464,7 @@ void Sessions::send_map(LinkId id, Session& session) {
 void Sessions::drop_older() {
   std::vector<LinkId> older;
   for (auto& [id, session] : sessions_) {
-    if (session.registration && refuse_older(id, session, session.registration->feature_level))
+    if (session.view() != nullptr && refuse_older(id, session, session.view()->feature_level))
       older.push_back(id);
   }
   for (const LinkId id : older) {
@@ -471,7 +480,7 @@ void Sessions::changed(const map::Map& map, uint64_t from_index,
   drop_older();
   std::map<std::pair<size_t, uint64_t>, std::vector<std::byte>> encoded;  // by view and step
   for (auto& [id, session] : sessions_) {
-    if (!session.registration) continue;
+    if (!session.registration && (!session.onlooker || session.map_index == 0)) continue;
     if (session.map_index == 0) {
       send_map(id, session);
       continue;
@@ -483,7 +492,7 @@ void Sessions::changed(const map::Map& map, uint64_t from_index,
                   changes_in_view(session.part->follow(map, changes, named_by(session)), 0));
       continue;
     }
-    const size_t view = view_of(*session.registration);
+    const size_t view = view_of(*session.view());
     size_t sent = 0;
     for (const MapStep& step : steps) {
       const auto [bytes, is_new] = encoded.try_emplace({view, step.index});
@@ -507,7 +516,7 @@ void Sessions::replaced(const map::Map& map) {
   if (map.index == 0) return;
   drop_older();
   for (auto& [id, session] : sessions_) {
-    if (session.registration) send_map(id, session);
+    if (session.registration || (session.onlooker && session.map_index != 0)) send_map(id, session);
   }
 }
 
@@ -700,6 +709,8 @@ void Sessions::ask_leases() {
 
 void Sessions::granted(const wire::NodeLeaseGrant& grant) {
   confirmed_ = std::max(confirmed_, grant.confirmed_index);
+  granted_at_ = host_.clock.now();
+  granted_time_ = grant.time;
   knows_state_ = knows_state_ || (map_ != nullptr && map_->index >= grant.confirmed_index);
   const auto asked = std::find_if(asked_.begin(), asked_.end(),
                                   [&](const Asked& a) { return a.sent_ns == grant.sent_ns; });

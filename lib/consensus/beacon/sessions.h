@@ -5,7 +5,8 @@
 // session makes its service up in the agreed state, its end makes it down: at once when the
 // service's end closed the connection (the process is gone, or has stopped serving before it
 // closed), else when its last lease has surely ended. Whatever the state says otherwise is put
-// right again (reconcile). Thread rule: one reactor.
+// right again (reconcile). A service of another node may only look on (session_onlookers.cc).
+// Thread rule: one reactor.
 #pragma once
 #include <deque>
 #include <map>
@@ -75,6 +76,7 @@ class Sessions {
   struct Session {
     wire::Identity identity;
     std::optional<wire::Register> registration;
+    std::optional<wire::Register> onlooker;  // instead of it: a service of another node
     bool register_again = false;    // its disks changed, or were not taken in
     std::set<DiskId> doubles;       // refused as long as another server has one of that id in use
     uint64_t map_index = 0;         // of what was sent, 0: nothing yet
@@ -91,6 +93,12 @@ class Sessions {
     std::optional<Held> held;  // instead of the registration
     uint64_t asked_life = 0;   // the ping that says whether it lives, 0: none is under way
     io::Instant life_due;      // of its answer
+
+    // What decides its part of the map. Null: it gets none.
+    const wire::Register* view() const {
+      if (registration) return &*registration;
+      return onlooker ? &*onlooker : nullptr;
+    }
   };
   struct Departing {
     uint64_t start_id = 0;
@@ -129,6 +137,7 @@ class Sessions {
   bool may_be_copy(LinkId id, const Session& session) const;
   void command(LinkId id, Session& session, const wire::Message& message);
   void take_note(const Session& session, const wire::CopyNote& note);  // session_notes.cc
+  void answer_onlooker(LinkId id, Session& session, uint64_t sent_ns);  // session_onlookers.cc
   void end(LinkId id, bool gone);
   LinkId link_of(ServiceId service) const;
   void reconcile_up(LinkId id, Session& session);
@@ -160,6 +169,8 @@ class Sessions {
   io::Instant asked_at_, ask_due_, ask_anyway_at_;
   std::optional<io::Instant> round_seen_;  // of the leader, last (beacon/lease_pace.h)
   uint64_t confirmed_ = 0;
+  io::Instant granted_at_;  // of the newest grant of a leader, which had this time
+  wire::ClusterTime granted_time_;
   io::Instant started_, ticked_;
   uint64_t last_ping_ = 0;
   bool knows_state_ = false;  // as it was when this beacon started; from the first grant on

@@ -42,7 +42,7 @@ void put_layout_disk(Json& json, const map::Disk& disk, const DiskStates& states
 
 Reply layout(Context& context) {
   Reports reports;
-  if (context.member().connected()) {
+  if (context.member().connected() || context.member().looks_on()) {
     SP_AWAIT_VALUE(Result<Reports> received, context.reports());
     if (received.ok()) reports = std::move(*received);
   }

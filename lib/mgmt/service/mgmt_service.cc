@@ -46,7 +46,7 @@ void MgmtService::handle(Request request, Callback<void(Response)> done) {
 void MgmtService::describe(meter::Snapshot& snapshot) const {
   const io::Instant now = clock_.now();
   snapshot.service.is_active = api_->core().in_place();
-  snapshot.service.has_quorum = now < member_->lease_until();
+  snapshot.service.has_quorum = now < member_->lease_until() || member_->looks_on();
   snapshot.service.requests = pending_.size();
   if (!pending_.empty())
     snapshot.service.oldest_request_ns =

@@ -194,7 +194,8 @@ const Reports& known_reports(const Result<Reports>& reports) {
 // All members but the findings, into an open object.
 Findings put_parts(Json& json, Context& context, const Result<Reports>& reports) {
   const map::Map& map = context.map();
-  const bool quorum = map.index != 0 && context.host().clock.now() < context.member().lease_until();
+  const bool quorum = context.member().looks_on() ||
+                      (map.index != 0 && context.host().clock.now() < context.member().lease_until());
   const Reports& known = known_reports(reports);
   Findings findings;
   if (!quorum)
@@ -251,7 +252,7 @@ Findings put_parts(Json& json, Context& context, const Result<Reports>& reports)
 
 Reply report_status(Context& context, bool figures) {
   Result<Reports> reports = Reports();
-  if (context.member().connected()) {
+  if (context.member().connected() || context.member().looks_on()) {
     SP_AWAIT_VALUE(reports, context.reports());
   } else {
     reports = Error(Code::unreachable,

@@ -39,6 +39,17 @@ void log_with_time(LogLevel level, std::string_view line) {
                                        log_level_name(level), line);
   std::fwrite(text.data(), 1, text.size(), stderr);
 }
+
+// From the reactor, so that systemd restarts a service whose reactor hangs: sd_watchdog_enabled(3).
+void feed_watchdog(io::Timer& timer) {
+  const char* const limit = std::getenv("WATCHDOG_USEC");
+  const char* const process = std::getenv("WATCHDOG_PID");
+  if (limit == nullptr || (process != nullptr && process != std::to_string(getpid()))) return;
+  const std::chrono::microseconds interval(std::strtoll(limit, nullptr, 10) / 4);
+  if (interval <= interval.zero() || interval > std::chrono::hours(24)) return;
+  notify_supervisor("WATCHDOG=1");
+  timer.arm(interval, [&timer] { feed_watchdog(timer); });
+}
 }  // namespace
 
 void DaemonOptions::add(Options& options) {
@@ -132,6 +143,8 @@ int run_daemon(const std::string& name, const DaemonOptions& options,
               SIG_IGN);  // a peer that is gone is an error of the write, not the end of the process
   auto service = start(daemon);
   if (!service.ok()) return fail(name, service.error());
+  io::Timer watchdog(daemon.host().reactor);
+  feed_watchdog(watchdog);
   if (!daemon.finished_) (*real)->run();
   daemon.on_stop.reset();
   daemon.outlet_.reset();

@@ -11,7 +11,8 @@
 // What `start` returns is destroyed before the host is. SIGTERM, SIGINT and SIGHUP end the service
 // in order (exit code 0): `on_stop`, when set, is asked first and calls finish() when it is done; a
 // second signal ends it at once. What does one job (`once`) and is ended so, or has no `on_stop`,
-// was interrupted. The process tells systemd (sd_notify(3)) when it is ready and when it stops.
+// was interrupted. The process tells systemd (sd_notify(3)) when it is ready and when it stops,
+// and feeds its watchdog.
 #pragma once
 #include <functional>
 #include <memory>
