@@ -164,7 +164,7 @@ void BeaconMember::on_ready() {
   }
   if (!may_use_beacon(connection_->peer()))
     return drop_connection(roams() ? "the node of this beacon is confined"
-                                 : "the beacon there belongs to another node");
+                                   : "the beacon there belongs to another node");
   host_.log.info("connected", {{"beacon", options_.beacons[next_beacon_].text()}});
   if (!roams()) next_beacon_ = 0;  // the next time from the front again
   served_ = host_.clock.now();

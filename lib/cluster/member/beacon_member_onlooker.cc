@@ -52,10 +52,10 @@ void BeaconMember::tick_as_onlooker() {
 void BeaconMember::follow_onlooker(const std::vector<map::Change>& changes) {
   const map::Map& seen = onlooker_->map();
   const bool is_newer = seen.index > map_.index;
-  const bool was_followed = std::exchange(
-      onlooker_is_followed_, (is_newer ? map::kinship(seen, map::mark_of(map_))
-                                       : map::kinship(map_, map::mark_of(seen))) ==
-                                 map::Kinship::past);
+  const bool was_followed =
+      std::exchange(onlooker_is_followed_,
+                    (is_newer ? map::kinship(seen, map::mark_of(map_))
+                              : map::kinship(map_, map::mark_of(seen))) == map::Kinship::past);
   if (!onlooker_is_followed_ || !is_newer) return;
   if (was_followed && map_.index != 0 && !changes.empty()) return take_changes(changes, seen.index);
   take_map(seen);

@@ -78,7 +78,7 @@ class Member : public View {
   static std::unique_ptr<Member> start(io::Host& host, Options options, Events events);
 
   virtual bool connected() const = 0;
-  virtual io::Instant lease_until() const = 0;  // in the past when there is none
+  virtual io::Instant lease_until() const = 0;     // in the past when there is none
   virtual bool looks_on() const { return false; }  // at a beacon that follows a leader
   // Agreed, applied, and this Member's map has reached it when ok (the value is its index).
   // Refusals carry the Code that map/command.h names; Code::unreachable: no leader;

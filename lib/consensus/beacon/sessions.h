@@ -77,7 +77,7 @@ class Sessions {
     wire::Identity identity;
     std::optional<wire::Register> registration;
     std::optional<wire::Register> onlooker;  // instead of it: a service of another node
-    bool register_again = false;    // its disks changed, or were not taken in
+    bool register_again = false;             // its disks changed, or were not taken in
     std::set<DiskId> doubles;       // refused as long as another server has one of that id in use
     uint64_t map_index = 0;         // of what was sent, 0: nothing yet
     std::optional<ClientMap> part;  // none: it has the whole map
@@ -136,7 +136,7 @@ class Sessions {
   void release(LinkId id);
   bool may_be_copy(LinkId id, const Session& session) const;
   void command(LinkId id, Session& session, const wire::Message& message);
-  void take_note(const Session& session, const wire::CopyNote& note);  // session_notes.cc
+  void take_note(const Session& session, const wire::CopyNote& note);   // session_notes.cc
   void answer_onlooker(LinkId id, Session& session, uint64_t sent_ns);  // session_onlookers.cc
   void end(LinkId id, bool gone);
   LinkId link_of(ServiceId service) const;

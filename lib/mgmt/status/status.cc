@@ -194,8 +194,9 @@ const Reports& known_reports(const Result<Reports>& reports) {
 // All members but the findings, into an open object.
 Findings put_parts(Json& json, Context& context, const Result<Reports>& reports) {
   const map::Map& map = context.map();
-  const bool quorum = context.member().looks_on() ||
-                      (map.index != 0 && context.host().clock.now() < context.member().lease_until());
+  const bool quorum =
+      context.member().looks_on() ||
+      (map.index != 0 && context.host().clock.now() < context.member().lease_until());
   const Reports& known = known_reports(reports);
   Findings findings;
   if (!quorum)

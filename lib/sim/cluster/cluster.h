@@ -34,7 +34,7 @@ class ClearTextCheck;
 class Cluster : public ClusterProcesses {
  public:
   using Death = io::SimHost::Death;
-  static constexpr uint16_t server_port = 4200;
+  static constexpr uint16_t beacon_port = 4100, server_port = 4200;
 
   Cluster(uint64_t seed, ClusterSetup setup);
   // One more cluster in the world of `first`, which outlives it. `place` counts from 1, and gives
@@ -179,8 +179,6 @@ class Cluster : public ClusterProcesses {
   bool serves(NodeId id, SetId set) const;
   std::string check_states();
   std::string check_disk(DiskId disk, const std::string& path);
-
-  static constexpr uint16_t beacon_port = 4100;
 
   std::array<wire::ClusterKey, limits::nodes_max + 1> keys_;  // by node
   std::vector<map::Node> rows_;  // of the sp.toml that all nodes have which were there at first
