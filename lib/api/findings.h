@@ -5,6 +5,7 @@
 // One cause is one finding. Who sees the same many times gives a count and some examples (some_of).
 #pragma once
 #include <array>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -33,6 +34,19 @@ enum class Severity {
 };
 std::string_view severity_text(Severity severity);
 
+// The call of the API that a finding advises, and the command that makes this call.
+struct Cure {
+  enum class Kind {
+    repair,  // it risks no data
+    loss,    // it gives up data, or accepts stale data
+    choice,  // it ends or changes what an administrator has chosen
+  };
+  Kind kind = Kind::repair;
+  std::string command;  // "sp-disk retest 301"
+  std::string path;     // of a POST, after the prefix: "SpDiskRetest/301"
+  std::string json = "{}";
+};
+
 struct Finding {
   Severity severity = Severity::warning;
   FindingCode code = FindingCode::no_quorum;
@@ -40,7 +54,14 @@ struct Finding {
   // All that it is about, also those that the text only counts. A disk implies its node.
   std::set<NodeId> nodes{};
   std::set<DiskId> disks{};
+  std::optional<Cure> cure{};
 
+  // Appends the command in quotes to the text, between `before` and `after`.
+  Finding& advise(std::string_view before, Cure advised, std::string_view after = {}) {
+    text.append(before).append("'").append(advised.command).append("'").append(after);
+    cure = std::move(advised);
+    return *this;
+  }
   Finding& of_node(NodeId node) { return of_nodes(std::array{node}); }
   Finding& of_disk(DiskId disk) { return of_disks(std::array{disk}); }
   template <class Ids>

@@ -29,7 +29,7 @@ enum class Reason : unsigned char {
   level_too_low,      // the cluster needs a higher feature level for the request
   level_unsupported,  // a service is too old for the requested feature level
   bad_frame,
-  journal_missing,  // a disk cannot be opened until its journal is back
+  journal_missing,  // a disk needs its journal, and does not find it
   hopeless_share,   // another attempt to serve the NFS share would fail too
 };
 

@@ -1,6 +1,7 @@
 #include "storage/disk/unlock.h"
 
 #include "storage/disk/conversion.h"
+#include "storage/disk/journal_disk.h"
 #include "storage/disk/rewrite_superblocks.h"
 
 namespace sp::disk {

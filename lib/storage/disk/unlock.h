@@ -7,7 +7,8 @@
 #include <optional>
 
 #include "storage/disk/cipher_disk.h"
-#include "storage/disk/journal_disk.h"
+#include "storage/disk/journal_reader.h"
+#include "storage/disk/journal_records.h"
 #include "storage/disk/superblock.h"
 
 namespace sp::disk {
@@ -16,9 +17,12 @@ namespace sp::disk {
 std::unique_ptr<CipherDisk> stack_on(io::Host& host, std::unique_ptr<io::Disk> drive);
 // Whether a store would miss nothing on this disk: unlock() has opened the journal that it needs.
 bool has_its_journal(const io::Disk& disk, const Superblock& superblock);
+// Why the disk is open without the journal that it needs. Null: it lacks nothing.
+const Error* journal_lack(const io::Disk& disk);
 
 // For writing, it also completes a change of keys or a zone that a crash has interrupted.
-enum class UnlockFor { reading, writing };
+// Serving is writing, but a disk whose journal is of no use opens too, and stays unchanged.
+enum class UnlockFor { reading, writing, serving };
 
 struct Unlocked {
   std::optional<Superblock> superblock;  // also of a locked disk

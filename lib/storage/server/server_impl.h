@@ -8,6 +8,7 @@
 
 #include "platform/base/checksum.h"
 #include "platform/base/flat_map.h"
+#include "storage/disk/journal_disk.h"
 #include "storage/serve/admission.h"
 #include "storage/serve/context.h"
 #include "storage/serve/copy_reads.h"

@@ -7,6 +7,7 @@
 
 #include "crash/store/store_rig.h"
 #include "platform/io/sim/world.h"
+#include "storage/disk/journal_disk.h"
 #include "storage/disk/journal_init.h"
 
 namespace sp::test {

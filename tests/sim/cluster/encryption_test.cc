@@ -7,6 +7,7 @@
 #include "crash/fates.h"
 #include "sim/cluster/stage.h"
 #include "sim/workload/read_back.h"
+#include "storage/disk/journal_disk.h"
 #include "storage/store/log_page.h"
 
 namespace sp::sim {
