@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "platform/io/counted_disk.h"
 #include "storage/disk/journal_format.h"
 #include "storage/disk/superblock.h"
 
@@ -21,6 +22,7 @@ struct Found {
   std::string path;
   std::shared_ptr<io::Disk> device;
   Anchor anchor;
+  std::shared_ptr<const io::DiskCounts> counts{};  // of the device
 };
 // Opens the first of `paths` whose anchor `check` accepts. Others are not locked meanwhile, because
 // they may be the journals of other disks. The error is that of the first path.
