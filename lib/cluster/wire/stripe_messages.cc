@@ -14,8 +14,10 @@ constexpr uint32_t stripe_blocks_max = map::data_columns_max * limits::blocks_pe
 SP_FIELDS(stripe::Unit) { c(m.layer), c(m.index); }
 SP_FIELDS(stripe::Stripe) { c(m.unit), c.ranged(m.shelf, 0, stripe::shelves - 1), c(m.number); }
 SP_FIELDS(map::Column) { c(m.band), c.ranged(m.position, 0, position_last); }
-SP_FIELDS(Proposal) { c(m.unit), c.ranged(m.shift, 0, map::coded_sets_max - 1); }
-SP_BODY(Propose) { c(m.set), c.list(m.units, proposals_max); }
+SP_FIELDS(Proposal) {
+  c(m.unit), c.ranged(m.shift, 0, map::coded_sets_max - 1), c.since(13, m.waste_percent);
+}
+SP_BODY(Propose) { c(m.set), c.list(m.units, proposals_max), c.since(13, m.fill_percent); }
 
 SP_BODY(Lend) {
   c(m.set), c(m.revision), c(m.object), c(m.number), c.ranged(m.shelf, 0, stripe::shelves - 1);

@@ -15,12 +15,15 @@ constexpr uint32_t proposals_max = 256, listed_stripes_max = 4096;
 struct Proposal {
   stripe::Unit unit;
   uint16_t shift = 0;
+  // Version 13. If not 0, it is proposed only because the sender's disk is nearly full.
+  uint8_t waste_percent = 0;
   auto operator<=>(const Proposal&) const = default;
 };
 struct Propose {
   static constexpr MessageType type = MessageType::propose;
   SetId set;  // the coder's
   std::vector<Proposal> units;
+  uint8_t fill_percent = 0;  // version 13: of the sender's disk
 };
 
 enum class LendMode : uint8_t {

@@ -65,6 +65,8 @@ class Forecast {
   uint64_t highest_percent() const { return highest_percent_; }
   // What moves of volumes and undone stripes will add, for plans that count copies by themselves.
   ByDisk beside_copies() const;
+  // How full each disk is when it has all its copies and columns. Needs `usage`.
+  DiskUsage with_all_copies() const;
   const Codings& codings() const { return codings_; }
 
  private:

@@ -8,10 +8,16 @@ bool Exchange::received(uint64_t link, wire::Message message) {
   const auto handler = handlers_.find(message.type);
   if (handler == handlers_.end()) return false;
   const uint64_t request = message.request;
-  return handler->second(std::move(message), [this, link, request](wire::Message reply) {
+  const auto respond = [this, link, request](wire::Message reply) {
     reply.request = request;
     links_.send(link, std::move(reply));
-  });
+  };
+  return handler->second(std::move(message), links_.protocol(link), respond);
+}
+
+// A server that is not ready is told nothing.
+uint8_t Exchange::protocol_with(ServiceId server) const {
+  return server != self_ && peers_.ready(server) ? peers_.protocol(server) : wire::protocol_newest;
 }
 
 void Exchange::send(ServiceId server, wire::Message message, Ended ended) {
@@ -20,9 +26,10 @@ void Exchange::send(ServiceId server, wire::Message message, Ended ended) {
   } else if (server == self_) {
     later([this, message = std::move(message), ended = std::move(ended)]() mutable {
       const auto& handler = handlers_.at(message.type);
-      const bool taken = handler(std::move(message), [this, ended](wire::Message reply) {
+      const auto respond = [this, ended](wire::Message reply) {
         later([ended, reply = std::move(reply)]() mutable { ended(std::move(reply)); });
-      });
+      };
+      const bool taken = handler(std::move(message), wire::protocol_newest, respond);
       SP_ASSERT(taken);
     });
   } else if (ended) {

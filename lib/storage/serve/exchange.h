@@ -25,7 +25,7 @@ class Exchange {
 
   template <class Request>
   void serve(std::function<void(const Request&, Buffer, Answer<Request>)> handler) {
-    handlers_[Request::type] = [handler](wire::Message message, const Respond& respond) {
+    handlers_[Request::type] = [handler](wire::Message message, uint8_t, const Respond& respond) {
       const auto request = wire::decode<Request>(message.body);
       if (!request) return false;
       handler(*request, std::move(message.data), [respond](const auto& reply, Buffer data) {
@@ -36,8 +36,9 @@ class Exchange {
   }
   template <class Told>
   void listen(std::function<void(const Told&)> handler) {
-    handlers_[Told::type] = [handler](const wire::Message& message, const Respond&) {
-      const auto told = wire::decode<Told>(message.body);
+    handlers_[Told::type] = [handler](const wire::Message& message, uint8_t protocol,
+                                      const Respond&) {
+      const auto told = wire::decode<Told>(message.body, protocol);
       if (told) handler(*told);
       return told.has_value();
     };
@@ -55,7 +56,7 @@ class Exchange {
   }
   template <class Told>
   void tell(ServiceId server, const Told& told) {
-    send(server, {Told::type, 0, encode(told), {}}, nullptr);
+    send(server, {Told::type, 0, encode(told, protocol_with(server)), {}}, nullptr);
   }
 
   // From another server. False: it is malformed, or none of these.
@@ -64,6 +65,8 @@ class Exchange {
  private:
   using Respond = std::function<void(wire::Message)>;
   using Ended = std::function<void(Result<wire::Message>)>;
+  using Handler = std::function<bool(wire::Message, uint8_t protocol, const Respond&)>;
+  uint8_t protocol_with(ServiceId server) const;
   void send(ServiceId server, wire::Message message, Ended ended);
   void later(std::function<void()> work);
 
@@ -71,7 +74,7 @@ class Exchange {
   Links& links_;
   Peers& peers_;
   ServiceId self_;
-  std::map<wire::MessageType, std::function<bool(wire::Message, const Respond&)>> handlers_;
+  std::map<wire::MessageType, Handler> handlers_;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 

@@ -200,7 +200,7 @@ inline void add_of_stripes(std::vector<Sample>& to) {
   const ColumnObject what{{{1, 2}, 3}, 4, 5, one, true};
   const UsedShelf shelf{Version(5, 6), 3, 7};
   const ListedStripe listed{one, 1, 2, 3, 4, 5};
-  add(to, T::propose, Propose{{1, 2}, {Proposal{unit, 3}}});
+  add(to, T::propose, Propose{{1, 2}, {Proposal{unit, 3, 4}}, 5});
   add(to, T::lend, Lend{{1, 2}, 3, {4, 5}, Version(6, 7), 1, LendMode::thaw});
   add(to, T::lend_reply, LendReply{LendStatus::working, 2, 3, true, {shelf}, BlockSet(9), "text"});
   add(to, T::seal, Seal{{1, 2}, {3, 4}, Version(5, 6), 7, 8});
