@@ -27,7 +27,7 @@ Status Drill::execute(uint32_t number) {
       &Drill::lost_table_pages,  &Drill::forgetful_lone_copy, &Drill::dead_writer,
       &Drill::last_intact_block, &Drill::interrupted_rebuild, &Drill::smaller_spare,
       &Drill::hybrid_template,   &Drill::unhealable_template, &Drill::lost_log_pages,
-      &Drill::bad_sectors,       &Drill::incoming_work,       &Drill::full_disks_recover};
+      &Drill::bad_sectors,       &Drill::full_disks_recover};
   SP_CHECK(add_disks());
   cluster_.is_unattended = true;
   SP_CHECK((this->*drills.at(number - 1))());

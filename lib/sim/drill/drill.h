@@ -46,8 +46,7 @@ class Drill {
   Status interrupted_rebuild(), smaller_spare(), hybrid_template(), unhealable_template();
   Status read_from_each_copy();
   // drill_space.cc
-  Status incoming_work(), full_disks_recover();
-  Status import_until_refused();
+  Status full_disks_recover();
   Result<uint64_t> grow_until_refused(uint64_t from);  // yields the end of what was written
   Status overwrite_some(uint64_t end, uint32_t count);
 
