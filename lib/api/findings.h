@@ -40,6 +40,8 @@ struct Finding {
   // All that it is about, also those that the text only counts. A disk implies its node.
   std::set<NodeId> nodes{};
   std::set<DiskId> disks{};
+  // A warning that monitors treat as critical: all serves, but one more failure may end that.
+  bool is_urgent = false;
 
   Finding& of_node(NodeId node) { return of_nodes(std::array{node}); }
   Finding& of_disk(DiskId disk) { return of_disks(std::array{disk}); }

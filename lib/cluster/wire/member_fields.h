@@ -40,12 +40,15 @@ SP_FIELDS(JournalNews) {
   c.text(m.path, report_text_max), c(m.bytes), c(m.bytes_used), c.text(m.problem, reply_text_max);
 }
 
+SP_FIELDS(DiskVerdict) { c.text(m.fault, report_text_max), c.text(m.why_kept, report_text_max); }
+
 SP_FIELDS(DiskNews) {
   c(m.disk), c(m.latency_us), c(m.errors), c(m.blocks_repaired), c(m.blocks_lost);
   c(m.state_index), c(m.scrub_begun_ms), c(m.scrub_ended_ms), c(m.scrub_bytes),
       c(m.scrub_bytes_all), c(m.scrub_bytes_per_second);
   c.since(11, m.runs_per_mib), c.since(11, m.is_packing);
   c.since(12, m.journal);
+  c.since(13, m.verdict);
 }
 
 SP_FIELDS(LostRange) { c(m.layer), c(m.offset), c(m.length); }

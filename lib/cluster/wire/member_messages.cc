@@ -80,6 +80,9 @@ void trim(Report& report) {
   cut(report.merged.layers, report_merged_max);
   cut(report.news.strangers, report_strangers_max);
   cut(report.news.disks, report_disks_max);
+  for (DiskNews& disk : report.news.disks)
+    for (std::string* text : {&disk.verdict.fault, &disk.verdict.why_kept})
+      if (text->size() > report_text_max) text->resize(report_text_max);
   cut(report.news.slow.disks, report_disks_max);
   cut(report.news.lost, report_lost_max);
   cut(report.requests_waiting, report_waiting_max);

@@ -60,6 +60,10 @@ struct JournalNews {  // of a hard disk (disk/journal_disk.h)
   uint64_t bytes = 0, bytes_used = 0;
   std::string problem;  // why it is not in use
 };
+struct DiskVerdict {     // of a server on a disk that stays in use (serve/disk_guard.h)
+  std::string fault;     // "it fails reads wherever it is asked"; empty: it has none
+  std::string why_kept;  // empty: the cluster has not answered yet
+};
 struct DiskNews {  // how one disk is
   DiskId disk = 0;
   uint64_t latency_us = 0;  // that nearly all of its requests took lately
@@ -71,6 +75,7 @@ struct DiskNews {  // how one disk is
   uint16_t runs_per_mib = 0;            // from protocol version 11 on; 0: not known
   bool is_packing = false;              // likewise: a pass that was asked for
   JournalNews journal;                  // from protocol version 12 on
+  DiskVerdict verdict{};                // from protocol version 13 on
 };
 struct LostRange {  // no copy that could be asked has it whole
   VolumeId layer = 0;

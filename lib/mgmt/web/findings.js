@@ -32,6 +32,7 @@ export const firstCommands = {
   'NO-IO-URING': 'sysctl kernel.io_uring_disabled',
   'JOB-FAILING': 'sp-node jobs',
   'DISK-DOWN': 'sp-disk list',
+  'FAULT-SETS-DOWN': 'sp-disk list',
   'DISK-RETIRED': 'sp-disk list',
   'DISK-TESTED': 'sp-disk list',
   'DISK-ERRORS': 'sp-disk list',

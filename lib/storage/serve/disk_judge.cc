@@ -57,9 +57,10 @@ void DiskJudge::look(const DiskWindow& window, const std::vector<DiskWindow>& ot
   std::sort(times.begin(), times.end());
   const bool all_are =
       !times.empty() && window.nearly_all < times[times.size() / 2] * others_factor;
-  const bool slow = window.nearly_all >= limits.latency &&
-                    window.each >= limits.latency / load_divisor && !all_are;
-  slow_ = slow ? slow_ + 1 : 0;
+  const bool is_over =
+      window.nearly_all >= limits.latency && window.each >= limits.latency / load_divisor;
+  over_limits_ = is_over ? over_limits_ + 1 : 0;
+  slow_ = is_over && !all_are ? slow_ + 1 : 0;
 }
 
 }  // namespace sp::serve

@@ -61,11 +61,13 @@ class DiskJudge {
   void look(const DiskWindow& window, const std::vector<DiskWindow>& others,
             const DiskLimits& limits);
   bool is_slow() const { return slow_ >= slow_windows; }
+  // Like is_slow(), whatever the other disks do. Taking the disk out may then cure nothing.
+  bool is_over_limits() const { return over_limits_ >= slow_windows; }
   io::Duration latency() const { return latency_; }  // of the last window in which anything ended
-  void begin_anew() { slow_ = 0; }
+  void begin_anew() { slow_ = over_limits_ = 0; }
 
  private:
-  uint32_t slow_ = 0;
+  uint32_t slow_ = 0, over_limits_ = 0;  // windows in a row
   io::Duration latency_{};
 };
 
