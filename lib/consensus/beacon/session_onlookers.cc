@@ -1,5 +1,6 @@
 // Services of other nodes, whose own beacon is away (member/beacon_member_onlooker.cc). They get
 // the map and the reports as at home, but are not registered, and get no lease.
+#include "consensus/beacon/old_state.h"
 #include "consensus/beacon/sessions.h"
 
 namespace sp::beacon {
@@ -12,7 +13,7 @@ constexpr auto leader_granted_within = std::chrono::milliseconds(700);
 
 // Without a leader all services of the cluster look on, and must not delay the election.
 void Sessions::answer_onlooker(LinkId id, Session& session, uint64_t sent_ns) {
-  if (!session.onlooker || map_ == nullptr || !knows_state_ ||
+  if (!session.onlooker || map_ == nullptr || !is_for_services(*map_) || !knows_state_ ||
       host_.clock.now() > granted_at_ + io::Duration(leader_granted_within))
     return;
   if (session.map_index == 0) send_map(id, session);
