@@ -102,6 +102,8 @@ struct SetEvict {
   uint32_t epoch = 0;
   DiskId disk = 0;
   bool lost = false;  // it lacks what it acknowledged: it is out of base as well, however few act
+  // Only the leader sets this. The copy is behind a broken link, and goes however few act.
+  bool is_cut_off = false;
 };
 
 // configuration

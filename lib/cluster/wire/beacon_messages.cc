@@ -8,6 +8,7 @@ namespace {
 
 constexpr uint32_t services_per_node_max = 64;
 constexpr uint32_t reports_per_piece_max = 4096;
+constexpr uint32_t survey_targets_max = limits::nodes_max * (limits::servers_per_node_max + 1);
 
 }  // namespace
 
@@ -34,7 +35,7 @@ SP_FIELDS(NodeService) {
 
 SP_FIELDS(NodeNews) {
   c(m.wall_ms), c.list(m.doubles, report_doubles_max), c.since(10, m.networks);
-  c.since(11, m.state_dir), c.since(12, m.start_problem);
+  c.since(11, m.state_dir), c.since(12, m.start_problem), c.since(13, m.hears);
 }
 
 SP_BODY(NodeLeaseRequest) {
@@ -49,6 +50,12 @@ SP_BODY(NodeLeaseGrant) {
 }
 
 SP_BODY(NodeConfirmed) { c(m.index); }
+
+SP_FIELDS(LinkTarget) { c(m.service), c.text(m.address, address_max); }
+SP_BODY(LinkSurvey) { c(m.number), c.list(m.targets, survey_targets_max); }
+
+SP_FIELDS(LinkResult) { c(m.service), c(m.tries), c(m.failures), c(m.quickest_us); }
+SP_BODY(LinkRow) { c(m.number), c.list(m.results, survey_targets_max); }
 
 SP_BODY(NodeReportsReply) {
   c(m.ok), c.ranged(m.code, 0, static_cast<uint64_t>(Code::interrupted));

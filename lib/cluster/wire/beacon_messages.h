@@ -58,6 +58,7 @@ struct NodeNews {
   std::optional<NetworkNews> networks{};  // about once a second; from protocol version 10 on
   FileSystemSpace state_dir{};            // from protocol version 11 on
   StartProblem start_problem{};           // from protocol version 12 on
+  uint64_t hears = 0;  // bit N: it hears the beacon of node N; from protocol version 13 on
 };
 // Of hosts that are no nodes, in one request, beside the services of the node.
 constexpr uint32_t host_reports_max = 128;
@@ -79,6 +80,25 @@ struct NodeLeaseGrant {
 };
 struct NodeConfirmed {
   uint64_t index = 0;
+};
+
+struct LinkTarget {
+  ServiceId service;
+  std::string address;
+};
+// The leader has a beacon try whether it can connect to these services. The answer is a LinkRow.
+struct LinkSurvey {
+  uint64_t number = 0;
+  std::vector<LinkTarget> targets;
+};
+struct LinkResult {
+  ServiceId service;
+  uint8_t tries = 0, failures = 0;
+  uint32_t quickest_us = 0;  // of the tries that succeeded
+};
+struct LinkRow {
+  uint64_t number = 0;
+  std::vector<LinkResult> results;
 };
 
 struct NodeReportsReply {  // the query has no body

@@ -123,6 +123,15 @@ SP_FIELDS(NetworkNews) {
   c.text(m.trouble, reply_text_max), c.list(m.ways, limits::nodes_max * limits::networks_max);
 }
 
+SP_FIELDS(BadLink) {
+  c(m.from), c(m.to), c.ranged(m.fault, 1, static_cast<uint64_t>(LinkFault::beacons));
+  c(m.heard_by), c(m.trial_left_ms);
+}
+
+SP_FIELDS(LinkNews) {
+  c.list(m.bad, limits::nodes_max * limits::nodes_max), c.list(m.apart, limits::nodes_max);
+}
+
 SP_FIELDS(FileSystemSpace) { c(m.free_bytes), c(m.total_bytes); }
 
 SP_FIELDS(StartProblem) { c.text(m.text, reply_text_max); }
@@ -131,6 +140,7 @@ SP_FIELDS(NodeReport) {
   c(m.clock_ahead_ms), c(m.dates_wait_ms), c.list(m.doubles, report_doubles_max);
   c.since(10, m.networks), c.since(11, m.is_stuck);
   c.since(11, m.state_dir), c.since(11, m.flapping), c.since(12, m.start_problem);
+  c.since(13, m.links);
 }
 
 SP_FIELDS(ServiceReport) {

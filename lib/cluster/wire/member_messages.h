@@ -130,6 +130,7 @@ struct NodeReport {              // of a node as a whole, with the report of its
   FileSystemSpace state_dir{};   // likewise
   SickDisks flapping{};          // likewise; only a leader of release 0.3.0 names any
   StartProblem start_problem{};  // from protocol version 12 on
+  LinkNews links{};              // of the leader's node only; from protocol version 13 on
 };
 struct ServiceReport {
   ServiceId service;

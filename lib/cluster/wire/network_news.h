@@ -42,4 +42,26 @@ struct NetworkNews {
   std::vector<WayNews> ways;  // of each pair of nodes, the one that has dialled reports
 };
 
+// What the leading beacon knows of a link between two nodes (consensus/beacon/link_watch.h).
+enum class LinkFault : uint8_t {
+  cut = 1,  // `from` cannot connect to a server of `to`
+  lossy,
+  slow,
+  on_trial,  // it works again, and is not trusted yet
+  beacons,   // the leader `from` does not hear `to`, and `heard_by` does
+};
+
+struct BadLink {
+  NodeId from = 0, to = 0;
+  LinkFault fault = LinkFault::cut;
+  NodeId heard_by = 0;
+  uint32_t trial_left_ms = 0;
+  bool operator==(const BadLink&) const = default;
+};
+
+struct LinkNews {
+  std::vector<BadLink> bad;
+  std::vector<NodeId> apart;  // their servers run, and are declared down
+};
+
 }  // namespace sp::wire

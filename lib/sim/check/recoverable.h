@@ -53,6 +53,7 @@ struct Situation {
   std::vector<NodeFacts> nodes;            // by id, from 1
   std::vector<std::vector<Health>> links;  // [from - 1][to - 1]
   bool network_well = true;                // links are as the world's options say
+  std::set<std::pair<NodeId, NodeId>> closed_ports;  // the first cannot dial the second's server
   std::map<DiskId, DiskFacts> disks;
   std::map<DiskId, std::set<Atlas::Mark>> spoiled;  // blocks
   std::vector<VolumeFacts> volumes;
@@ -61,7 +62,7 @@ struct Situation {
   // The same verdicts: what is agreed at one index is one thing, whose ever copy of it this is.
   bool same_as(const Situation& other) const {
     return nodes == other.nodes && links == other.links && network_well == other.network_well &&
-           disks == other.disks && spoiled == other.spoiled && volumes == other.volumes &&
+           closed_ports == other.closed_ports && disks == other.disks && spoiled == other.spoiled && volumes == other.volumes &&
            (map == nullptr) == (other.map == nullptr) && map_index == other.map_index;
   }
 };

@@ -287,6 +287,10 @@ void SimNet::set_port(const std::string& from, const std::string& to, uint16_t p
   state_->retry_stuck();
 }
 
+bool SimNet::is_open(const std::string& from, const std::string& to, uint16_t port) const {
+  return !state_->closed_ports.contains({state_->node_named(from), state_->node_named(to), port});
+}
+
 void SimNet::partition(const std::vector<std::string>& group) {
   std::vector<bool> inside(state_->nodes.size());
   for (const std::string& ip : group) inside[state_->node_named(ip)] = true;

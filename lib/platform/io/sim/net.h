@@ -75,6 +75,7 @@ class SimNet {
   // No fault holds back what is sent from one node to the other.
   bool flows(const std::string& from, const std::string& to) const;
   bool is_up(const std::string& from, const std::string& to) const;  // whatever holds it back
+  bool is_open(const std::string& from, const std::string& to, uint16_t port) const;
   bool all_flows() const;                                            // from any to any
 
   // For SimWorld.
