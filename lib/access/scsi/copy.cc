@@ -70,12 +70,6 @@ std::optional<Sense> add_segment(Server& server, Octets targets, Octets segment,
     offsets[i] = first * sector_bytes;
   }
   const target::Exported &from = *ends[0], &to = *ends[1];
-  if (!to.device && !server.view().copy_elsewhere) {
-    // The host copies by itself and tells nobody, so this is how an administrator learns why.
-    ++server.counts.refused;
-    server.counts.refused_last = "EXTENDED COPY, another service serves the destination " + to.name;
-    return sense::copy_target_unreachable;
-  }
   if (!from.device && !server.view().read_elsewhere) return sense::copy_target_unreachable;
   if (to.read_only) return sense::write_protected;
   if (const auto why = server.write_protection(); why && to.volume == server.nexus().volume)
