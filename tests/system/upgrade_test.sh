@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # upgrade_test.sh: a cluster that an earlier release made and left in the middle of its work opens whole: each file tests/data/cluster-*.tar.xz, by the programs
-# of today. What is kept with it says what it holds. Its disks keep their format until the feature level is raised. Then the servers raise them under a load.
-# The cluster of level 8 goes through this a second time, and everything is killed while some disks are raised and others are not.
+# of today. What is kept with it says what it holds. Its beacons copy their state, and raise it to the floor. Its servers then raise their disks.
+# The cluster of level 8 goes through this twice more: everything is killed while some disks are raised and others are not, and its state is rebuilt from the disks.
 #   upgrade_test.sh make FILE   makes one, with the programs of that release in front in PATH
 # Each node has one disk. Volumes and snapshots have content, shared and discarded parts, and tags. Everything was killed at once, with writes in the logs.
 # The cluster of level 7 has three nodes; it gets a fourth one here, and erasure coding. That of level 8 has four nodes, stripes, copies of the state, saved
 # indexes, a saved state, and a volume and a snapshot in the trash. Those of levels 9 and 10 have the same, with node keys and disks of format 1.3.
+# In that of level 11, the disks of nodes 1 and 2 also have journals with writes in them.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh and upgrades.sh set and use
 set -euo pipefail
 make=''
@@ -28,7 +29,7 @@ change() { # volume, command of qemu-io...
 }
 
 make_cluster() {
-  local trash_days=3650 block small=()
+  local trash_days=3650 block node small=()
   cluster up --nodes 4 --disks 1 --size 96M >/dev/null
   sp-template create coded --place-all demo --erasure 2+2 --erasure-after 100ms >/dev/null
   # Each block is unlike all others, and packs well.
@@ -51,8 +52,13 @@ make_cluster() {
   # A server saves its index when it stops.
   cluster stop all
   sed -i "/^\[api\]$/a keep_deleted = \"${trash_days}d\"" "$SP_CONFIG"
+  for node in 1 2; do
+    sp-disk-init --as-journal --size 33M "$kept/journal${node}01" >/dev/null
+    sed -i "/^\[node\.$node\]$/a journals = [\"$kept/journal${node}01\"]" "$SP_CONFIG"
+  done
   cluster start all
   healthy
+  for node in 1 2; do sp-disk journal "${node}01" "$kept/journal${node}01" >/dev/null; done
   printf '%s %s\n' "$(sum_of dropped)" dropped "$(sum_of plain@first)" plain@first >"$kept/trash"
   date -d "+$((trash_days - 1)) days" +%s >"$kept/trash_until"
   sp-volume delete dropped --yes >/dev/null
@@ -81,7 +87,7 @@ is_whole() { # when
 # What is read without a cluster: the disks, their copies of the state, the saved state.
 check_stopped() {
   local place
-  for place in "${disks[@]}"; do sp-disk-check "$place" >"$dir/check.log" || fail "$place is taken for damaged"; done
+  for place in "${disks[@]}"; do check_disk "$place" || fail "$place is taken for damaged"; done
   [ -e "$kept/saved-state" ] || return 0
   for place in "${disks[@]}" "$kept/saved-state"; do
     sp-state show "$place" >"$dir/state.log" || fail "the state in $place cannot be read"
@@ -120,42 +126,55 @@ code_in_use() {
   is_whole coded
 }
 
-open_under_load() { # archive
-  unpack "$1"
-  check_stopped
+has_raised_disks() { [ "$(minors "${disks[@]}")" = "$newest_minor" ]; }
+
+open_whole() { # when
   cluster start all
   healthy
-  is_whole "as it was"
-  [[ $(level) -ge 10 || $(printf '[store:vault]\npath = %s\n' "$dir/vault" | sp-backup store set vault - 2>&1) == *'need feature level 10'* ]] || fail "a store at level $(level)"
-  create_load
-  start_load
-  [ "$(minors "${disks[@]}")" = "$old_minor" ] || fail "disks have changed their format at level $(level)"
+  [ "$(level)" -eq "$least_level" ] || fail "$1: the cluster runs at level $(level)"
+  is_whole "$1"
+  looks=2400 wait_for has_raised_disks
 }
 
-raise_in_place() {
-  local server
-  # A server that opens a disk a second time finds a copy of the state that it has written itself.
-  cluster stop 2 --only serve
-  cluster start 2
-  healthy
-  [ "$(minors "${disks[@]}")" = "$old_minor" ] || fail "a server that was started again has changed the format of its disk at level $(level)"
-  [ "$(level)" -eq "$newest_level" ] || sp-node raise-level "$newest_level" >/dev/null
-  looks=2400 wait_for '[ "$(minors "${disks[@]}")" = "$newest_minor" ]'
+# Under the names of a beacon's files, the copies are a state of the old level.
+check_copies() { # level
+  local state
+  for state in "$kept"/state[0-9]; do
+    if [ "$1" -ge "$least_level" ]; then
+      [ ! -e "$state/beacon.log.before-raise" ] || fail "$state has a copy that nobody needs"
+      continue
+    fi
+    mkdir -p "$dir/copy"
+    ln -f "$state/beacon.log.before-raise" "$dir/copy/beacon.log"
+    ln -f "$state/beacon.snapshot.before-raise" "$dir/copy/beacon.snapshot"
+    sp-state show "$dir/copy/beacon.log" >"$dir/state.log" || fail "the copy in $state cannot be read"
+    grep -qE "level $1\b" "$dir/state.log" || fail "the copy in $state is not of level $1"
+  done
+}
+
+# Scripts of a cluster that began below level 8 rely on the careful rules.
+check_rules() { # level
+  local rules
+  rules=$(sp-kv get sp-settings default-rules 2>/dev/null || true)
+  [ "$rules" = "$([ "$1" -ge 8 ] || echo careful)" ] || fail "a cluster of level $1 has the default rules '$rules'"
+}
+
+raise_under_load() {
+  create_load
+  start_load
+  sp-node raise-level "$newest_level" >/dev/null
   load_goes_on
-  for server in "$kept"/run/serve*.pid; do kill -0 "$(cat "$server")" || fail "a server has ended while it raised its disk"; done
   stop_load
-  is_whole "with raised disks"
   cluster stop all
 }
 
 # The last server is down, so its disk is not raised whenever the kill comes. The kill comes as soon as one superblock has changed.
-raise_and_kill() {
-  local deadline=$((SECONDS + 120))
-  cluster kill "${#disks[@]}" --only serve
-  load_goes_on
-  sp-node raise-level "$newest_level" >/dev/null
+start_and_kill() {
+  local deadline=$((SECONDS + 120)) node
+  cluster start all --only beacon
+  for ((node = 1; node < ${#disks[@]}; ++node)); do cluster start "$node" --only serve; done
   while [ "$(minors "${disks[@]}")" = "$old_minor" ]; do [ "$SECONDS" -lt "$deadline" ] || fail "no disk is raised"; done
-  kill_everything
+  cluster kill all
   [ "$(minors "${disks[@]}")" = "$old_minor $newest_minor" ] || fail "the kill has not met disks of both formats"
   check_stopped
 }
@@ -163,15 +182,19 @@ raise_and_kill() {
 start_again() { # when
   cluster start all
   healthy
-  looks=2400 wait_for '[ "$(minors "${disks[@]}")" = "$newest_minor" ]'
   check_load
   is_whole "$1"
 }
 
 mapfile -t archives < <(printf '%s\n' "$root"/tests/data/cluster-*.tar.xz | sort -V)
 for archive in "${archives[@]}"; do
-  open_under_load "$archive"
-  raise_in_place
+  old_level=${archive##*-}
+  unpack "$archive"
+  check_stopped
+  open_whole "as it was"
+  check_copies "${old_level%%.*}"
+  check_rules "${old_level%%.*}"
+  raise_under_load
   start_again "raised and started again"
   [ "${#disks[@]}" -gt 3 ] || code_in_use
   check_trash
@@ -180,9 +203,17 @@ for archive in "${archives[@]}"; do
   echo "$(basename "$archive"): whole, and raised under load"
 done
 
-open_under_load "$root/tests/data/cluster-level-8.tar.xz"
-raise_and_kill
-start_again "killed while it was raised"
+unpack "$root/tests/data/cluster-level-8.tar.xz"
+start_and_kill
+open_whole "killed while it was raised"
 check_trash
 check_and_stop
 echo "cluster-level-8.tar.xz: whole after everything was killed while it was raised"
+
+unpack "$root/tests/data/cluster-level-8.tar.xz"
+rm "$kept"/state*/{beacon.*,state.db*}
+sp-state rebuild --from "$kept/disks" --plan "$dir/plan" >"$dir/rebuild.log"
+sp-state apply "$dir/plan" --yes >/dev/null
+open_whole rebuilt
+check_and_stop
+echo "cluster-level-8.tar.xz: whole with a state that was rebuilt from its disks"

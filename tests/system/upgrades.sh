@@ -4,6 +4,7 @@
 # remembers each acknowledged write.
 
 newest_level=$(sed -nE 's/.*feature_level_newest = ([0-9]+).*/\1/p' "$root/lib/platform/base/versions.h")
+least_level=$(sed -nE 's/.*feature_level_least = ([0-9]+).*/\1/p' "$root/lib/platform/base/versions.h")
 newest_minor=$(sed -nE 's/.*disk_minor_newest = ([0-9]+).*/\1/p' "$root/lib/platform/base/versions.h")
 
 # A cluster that was off for long, and has anything with a date, warns for an hour that its clocks have leapt. No other warning passes.
@@ -48,12 +49,18 @@ unpack() { # archive
   old_minor=$(minors "${disks[@]}")
 }
 
+check_disk() { # disk, options of sp-disk-check...
+  local journal=$kept/journal${1##*/} options=("${@:2}")
+  [ ! -e "$journal" ] || options+=(--journal "$journal")
+  sp-disk-check "${options[@]}" "$1" >"$dir/check.log"
+}
+
 # What copies and parity say of each other, and what the disks hold. Stops the cluster.
 check_and_stop() { # options of sp-disk-check...
   local disk
   looks=20 wait_for 'sp-compare --json >"$dir/compare.log"' # copies differ for a moment while they are given back
   cluster stop all
-  for disk in "$dir"/cluster/disks/*; do sp-disk-check "$@" "$disk" >"$dir/check.log" || fail "$disk is damaged"; done
+  for disk in "$dir"/cluster/disks/*; do check_disk "$disk" "$@" || fail "$disk is damaged"; done
 }
 
 # --- the load ---------------------------------------------------------------------------------------
