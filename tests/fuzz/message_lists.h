@@ -25,8 +25,6 @@
   X(FetchBlockReply) \
   X(AskSpace) \
   X(AskSpaceReply) \
-  X(Digest) \
-  X(DigestReply) \
   X(AskStatistics) \
   X(StatisticsReply) \
   X(Report) \
@@ -66,7 +64,6 @@
   X(ListLostReply) \
   X(InspectCopy) \
   X(InspectCopyReply) \
-  X(ConditionalWrite) \
   X(PartialWrite) \
   X(IncomingWrite) \
   X(HolderRead)

@@ -1,5 +1,5 @@
-// A cluster of release 0.1.0 gets today's programs, and its disks are raised from format 1.2 to 1.3
-// under load. All nodes lose power together, at each device operation of that. Without
+// Servers find disks of format 1.2, and raise them to 1.3 while a client waits and then works.
+// All nodes lose power together, at each device operation of that. Without
 // SP_CRASH_WHOLE=1 there is one seed, and the steps after the last superblock are sampled.
 #include <doctest/doctest.h>
 
@@ -18,27 +18,23 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Versions first_release{
-    .protocol_newest = 9, .feature_level_newest = 8, .disk_minor_newest = 2};
-
 // The same seed takes the same steps. A step is an event in which a server or a beacon gives
 // operations to its disk; they are in flight when the step ends.
 class RaisedCluster {
  public:
   explicit RaisedCluster(uint64_t seed) : cluster_(seed, setup()) {
-    install(first_release);
+    install({.disk_minor_newest = 2});
     REQUIRE_EQ(cluster_.start(), "");
     run(cluster_, 50ms);
     save_tables_and_indexes();
     await([this] { return saved_count_ == cluster_.nodes.size(); });
     run(cluster_, 50ms);
-    for (auto& node : cluster_.nodes) cluster_.end_node(node, Cluster::Death::process);
-    install(Versions());
-    start_nodes();
+    for (auto& node : cluster_.nodes) cluster_.end_server(node, Cluster::Death::process);
     run(cluster_, 50ms);
-    REQUIRE_EQ(cluster_.newest_map()->cluster.feature_level, first_release.feature_level_newest);
     REQUIRE_EQ(minors(), "22 22 22");
-    cluster_.administrate(raise_level());
+    install(Versions());
+    for (auto& node : cluster_.nodes) cluster_.start_server(node);
+    REQUIRE(cluster_.world.run_until([this] { return some_disk_is_open(); }, 10s));
   }
 
   // False: the raising is over. It includes the first capped rounds and their seals, the first
@@ -77,10 +73,6 @@ class RaisedCluster {
     cluster_.stop_work();  // a new write would hide a lost one
     start_nodes();
     read_back({});
-    if (cluster_.newest_map()->cluster.feature_level == first_release.feature_level_newest) {
-      REQUIRE_EQ(minors(), "22 22 22");  // the old programs can still come back
-      REQUIRE_EQ(cluster_.call_now(raise_level()), "");
-    }
     await([this] { return serves_new_format(); });
     REQUIRE_EQ(minors(), "33 33 33");
     REQUIRE(store::has_owned_bits(superblock_at(cluster_.nodes[0], 0).value()));
@@ -106,10 +98,10 @@ class RaisedCluster {
     return setup;
   }
 
-  static Management::Call raise_level() {
-    return Management::post("SpFeatureLevelRaise",
-                            R"({"level":)" + std::to_string(Versions().feature_level_newest) + "}");
+  static bool is_open(const Cluster::Node& node) {
+    return node.server->server && node.server->server->store(node.server->disks[0]) != nullptr;
   }
+  bool some_disk_is_open() const { return std::ranges::any_of(cluster_.nodes, is_open); }
 
   static store::Store& store_of(const Cluster::Node& node) {
     store::Store* const store = node.server->server->store(node.server->disks[0]);
@@ -118,7 +110,7 @@ class RaisedCluster {
   }
 
   void install(Versions versions) {
-    for (auto& node : cluster_.nodes) node.beacon.versions = node.server->versions = versions;
+    for (auto& node : cluster_.nodes) node.server->versions = versions;
   }
 
   void await(const std::function<bool()>& reached) {
@@ -146,8 +138,9 @@ class RaisedCluster {
   }
 
   bool serves_new_format() const {
-    return std::ranges::all_of(cluster_.nodes,
-                               [](const auto& node) { return store_of(node).format_minor() == 3; });
+    return std::ranges::all_of(cluster_.nodes, [](const auto& node) {
+      return is_open(node) && store_of(node).format_minor() == 3;
+    });
   }
 
   uint64_t device_operations() {

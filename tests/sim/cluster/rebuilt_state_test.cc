@@ -44,9 +44,9 @@ TEST_CASE("a client that has seen the servers go down works on under the rebuilt
 
 // Newer disks keep the state, and would refuse one that is so old.
 TEST_CASE("a saved state from several epochs ago serves what older disks have taken since") {
-  ClusterSetup setup = one_volume();
-  setup.older = UINT64_MAX;
-  Cluster cluster(24, setup);
+  Cluster cluster(24, one_volume());
+  for (auto& node : cluster.nodes)
+    if (node.server) node.server->versions.disk_minor_newest = 0;
   REQUIRE_EQ(cluster.start(), "");
   const map::Map saved = *cluster.newest_map();
   for (auto& node : cluster.nodes) {

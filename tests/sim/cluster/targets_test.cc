@@ -235,9 +235,9 @@ TEST_CASE("targets: they give way to what they cannot be judged with, unless the
   for (uint64_t seed = 1; seed <= 1000; ++seed) {
     const Knobs drawn(seed, {}), pinned(seed, {{Knob::targets, 2}});
     with_targets += drawn[Knob::targets] != 0 ? 1 : 0;
-    CHECK((drawn[Knob::targets] == 0 || drawn[Knob::older] + drawn[Knob::slots] == 0));
+    CHECK((drawn[Knob::targets] == 0 || drawn[Knob::slots] == 0));
     CHECK_EQ(pinned[Knob::targets], 2);
-    CHECK_EQ(pinned[Knob::older] + pinned[Knob::slots], 0);
+    CHECK_EQ(pinned[Knob::slots], 0);
     CHECK_EQ(Knobs(seed, {{Knob::beyond, 1}})[Knob::targets], 0);
   }
   CHECK((with_targets > 150 && with_targets < 250));

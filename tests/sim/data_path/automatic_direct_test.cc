@@ -71,23 +71,6 @@ TEST_CASE("auto: rotational disks take direct writes only if they are quick") {
   CHECK_LT(direct_percent(rig), 15);
 }
 
-TEST_CASE("auto: an older server gets direct writes only if they are turned on") {
-  for (const DirectWrites setting : {DirectWrites::automatic, DirectWrites::on}) {
-    ClusterOptions options = automatic_direct();
-    options.shortcuts.direct_writes = setting;
-    Rig rig(options);
-    for (ServerProcess& server : rig.servers) {
-      rig.end_server(server, Death::process);
-      server.versions.protocol_newest = 11;
-    }
-    rig.world.run_for(seconds(2));
-    rig.heal();
-    CHECK_EQ(direct_percent(rig, 1, 1, milliseconds(20)) > 0, setting == DirectWrites::on);
-    REQUIRE(rig.write(3, 7).ok());
-    CHECK_EQ(rig.content(3), 7);
-  }
-}
-
 TEST_CASE("late lists: a quiet primary tells after 10 ms, and a busy one after 100 ms") {
   DirectRig rig(automatic_direct());
   rig.world.run_for(milliseconds(200));

@@ -1,5 +1,5 @@
-// Copies that need a full resync, while they have the last intact content of a block. Servers of
-// protocol 10 are cleared for it, and newer ones are compared.
+// Copies that need a full resync, while they have the last intact content of a block. They are
+// compared, unless they have diverged, and must be cleared.
 #include "rig.h"
 
 namespace sp::sim {
@@ -11,13 +11,30 @@ struct Clearing : Rig {
   bool clears = false;
 
   explicit Clearing(uint32_t server_count) : Rig(options_for(server_count)) {
-    SUBCASE("compared") {}
-    SUBCASE("cleared: they return as older servers") {
-      clears = true;
-      for (const size_t server : {1, 2}) servers[server].versions.protocol_newest = 10;
-    }
     for (uint64_t block = 1; block <= block_last; ++block) REQUIRE(write(block, 10 + block).ok());
     world.run_for(seconds(1));
+    SUBCASE("compared") {}
+    SUBCASE("cleared") {
+      clears = true;
+      for (const size_t server : {1, 2}) let_diverge(servers[server]);
+    }
+  }
+
+  // Block 1 keeps its content, under a version that it has on no other copy.
+  void let_diverge(const ServerProcess& process) {
+    store::Store& store = *process.server->store(process.disks[0]);
+    const VolumeId volume = clients[0].volume_id;
+    std::optional<store::ObjectState> state;
+    store.object_state({volume, 0}, [&](Result<store::ObjectState> found) { state = *found; });
+    REQUIRE(world.run_until([&] { return state.has_value(); }, seconds(1)));
+    const Buffer data = Buffer::allocate(limits::block_bytes);
+    encode_stamp(data.mutable_bytes(), {volume, 1}, 11);
+    state->blocks.front().version = state->changed;
+    const uint16_t carried[] = {1};
+    bool is_done = false;
+    store.apply_recovered(*state, carried, {}, data,
+                          [&](const Status& status) { is_done = status.ok(); });
+    REQUIRE(world.run_until([&] { return is_done; }, seconds(1)));
   }
 
   static ClusterOptions options_for(uint32_t server_count) {

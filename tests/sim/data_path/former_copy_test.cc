@@ -96,14 +96,5 @@ TEST_CASE_FIXTURE(FormerCopyRig, "a former copy repairs a block that a read has 
   CHECK_EQ(content(2), 12);
 }
 
-TEST_CASE_FIXTURE(FormerCopyRig, "a former copy does not ask a server of an older release") {
-  servers[1].versions.protocol_newest = 10;
-  damage(1, 2);
-  rebuild_without_disk_3();
-  start(3);
-  CHECK_FALSE(has_copy(3));
-  CHECK_EQ(content(2), 12);
-}
-
 }  // namespace
 }  // namespace sp::sim

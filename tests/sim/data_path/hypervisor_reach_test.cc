@@ -57,7 +57,6 @@ TEST_CASE_FIXTURE(ReachRig, "a confined node cannot compare the copies of all vo
   const DiskId disk = only_set().acting.front();
   const auto check_answers = [&](bool expected) {
     using wire::MessageType;
-    CHECK_EQ(is_answered(other_hypervisor, MessageType::digest, wire::Digest{id, disk}), expected);
     CHECK_EQ(is_answered(other_hypervisor, MessageType::digest_part, wire::DigestPart{id, disk}),
              expected);
     CHECK_EQ(

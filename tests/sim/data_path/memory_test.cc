@@ -264,42 +264,23 @@ TEST_CASE("a copy that is left alone waits for a fenced writer, though a reader 
   CHECK_EQ(read.stamp(), 12);
 }
 
-TEST_CASE("under a primary of protocol 8 only a write shows a copy that a fence is settled") {
-  for (const bool written : {false, true}) {
-    CAPTURE(written);
-    Rig rig(quiet());
-    rig.end_server(rig.servers[0], Death::process);
-    rig.world.run_for(milliseconds(500));
-    rig.servers[0].versions.protocol_newest = 8;
-    rig.heal();
-    REQUIRE(rig.write(1, 11).ok());
-    attach_anew(rig, false);
-    if (written) REQUIRE(rig.write(2, 21).ok());
-    rig.world.run_for(milliseconds(500));
-    leave_second_alone(rig);
-    OpenRead read(rig, 1, 0);
-    CHECK_EQ(rig.world.run_until([&] { return read.done; }, seconds(3)), written);
-    rig.heal();
-    REQUIRE(rig.world.run_until([&] { return read.done; }, seconds(30)));
-    CHECK_EQ(read.stamp(), 11);
-  }
-}
-
 TEST_CASE("a lone copy waits for fences from before its start, unless it heard of their end") {
-  for (const uint8_t protocol : {8, 10}) {
+  for (const bool has_heard : {false, true}) {
+    CAPTURE(has_heard);
     Rig rig(quiet());
     REQUIRE(rig.write(1, 11).ok());
     attach_anew(rig, false);
     for (const size_t server : {0, 1, 2}) rig.end_server(rig.servers[server], Death::process);
     rig.world.run_for(milliseconds(500));
-    for (const size_t server : {0, 2}) rig.servers[server].versions.protocol_newest = protocol;
     for (const size_t server : {0, 2}) rig.start_server(rig.servers[server]);
     rig.world.run_for(seconds(2));
-    rig.heal();
-    rig.world.run_for(milliseconds(500));
+    rig.start_server(rig.servers[1]);
+    const auto& row = rig.control.map().sets.begin()->second;
+    REQUIRE(rig.world.run_until([&] { return row.acting.size() == 3; }, seconds(30)));
+    if (has_heard) rig.world.run_for(milliseconds(500));
     leave_second_alone(rig);
     OpenRead read(rig, 1, 0);
-    CHECK_EQ(rig.world.run_until([&] { return read.done; }, seconds(3)), protocol > 8);
+    CHECK_EQ(rig.world.run_until([&] { return read.done; }, seconds(3)), has_heard);
     rig.heal();
     REQUIRE(rig.world.run_until([&] { return read.done; }, seconds(30)));
   }

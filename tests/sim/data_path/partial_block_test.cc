@@ -231,21 +231,6 @@ TEST_CASE("a write of a sector repairs its block, and fails if no copy has the b
   CHECK(outcome.error().code() == Code::damaged);
 }
 
-TEST_CASE("sectors are written through servers of protocol 11 too") {
-  Rig rig(quiet());
-  for (ServerProcess& server : rig.servers) {
-    rig.end_server(server, Death::process);
-    server.versions.protocol_newest = 11;
-  }
-  rig.heal();
-  SectorWriter writer(rig, 0);
-  writer.write(0, 7);
-  writer.write(1, 8);
-  CHECK(writer.volume.counters().reads == 2);
-  CHECK(writer.read(0) == 7);
-  CHECK(writer.read(1) == 8);
-}
-
 // Sends messages for the first block that client::Volume does not send.
 struct MessageRig : Rig {
   MessageRig() : Rig(quiet()) {}
@@ -278,17 +263,6 @@ struct MessageRig : Rig {
   Buffer data = Buffer::zeroed(limits::block_bytes);
   uint64_t operation = UINT64_MAX / 2;
 };
-
-TEST_CASE("a conditional write of an older client applies only to the content that it names") {
-  MessageRig rig;
-  REQUIRE(rig.write(0, 1).ok());
-  Buffer old;
-  REQUIRE(rig.read_into(old, 0, 0).ok());
-  for (const auto expected : {wire::DataStatus::ok, wire::DataStatus::changed}) {
-    const wire::ConditionalWrite write{rig.next_write(), crc64(old.bytes())};
-    CHECK(rig.send(wire::MessageType::conditional_write, encode(write)) == expected);
-  }
-}
 
 TEST_CASE("a partial write that is applied twice changes only its own sector") {
   MessageRig rig;

@@ -41,15 +41,6 @@ TEST_CASE("garbled: a client's writes and reads are sent again") {
 
 TEST_CASE("garbled: a write that changes in its caller's memory fails, and is not sent for ever") {
   Rig rig(quiet());
-  SUBCASE("by this version of the protocol") {}
-  SUBCASE("by an older one") {
-    for (ServerProcess& process : rig.servers) {
-      process.versions.protocol_newest = 9;
-      rig.end_server(process, Death::process);
-    }
-    rig.world.run_for(seconds(2));
-    rig.heal();
-  }
   const Buffer data = Buffer::zeroed(limits::block_bytes);
   data.data()[0] = std::byte{1};
   Status outcome;

@@ -32,15 +32,6 @@ TEST_CASE("segments follow each other, from volumes that are served here or else
   CHECK_EQ(host.data(block_cdb("9e12", 0, 24)).substr(40, 2), "01");
 }
 
-TEST_CASE("below level 11 a copy to the volume of another service is listed as refused") {
-  Shelf shelf;
-  Initiator host(shelf);
-  CHECK_EQ(copy(host, {{1, 3, 0, 0, 8}}), "0a/0d/02");
-  CHECK_EQ(host.counts().refused, 1u);
-  CHECK_EQ(host.counts().refused_last,
-           "EXTENDED COPY, another service serves the destination iqn.2026-01.test:disk");
-}
-
 TEST_CASE("a copy reaches nothing that the host itself could not") {
   Shelf shelf;
   Initiator host(shelf), holder(shelf, "iqn.b", 2);

@@ -13,7 +13,6 @@ constexpr ServiceId own_server{ServiceKind::server, 1, 1};
 // Volume 5, and a set on a disk of `own_server` and one on a disk of another server.
 map::Map map_before() {
   map::Map map;
-  map.cluster.feature_level = member::level_of_late_reports;
   map.cluster.volume_last = 5;
   map.volumes[5].id = 5;
   for (const DiskId disk : {DiskId{1}, DiskId{2}}) {
@@ -57,10 +56,6 @@ TEST_CASE("a server reports at once only about changes for which somebody waits"
 
   SUBCASE("the cut of a move waits for a report about every cut") {
     map.cuts[4] = {4, 0, {3}, {}};
-    CHECK_EQ(awaited_text(map, {closed}), "fenced");
-  }
-  SUBCASE("so does an older leader") {
-    --map.cluster.feature_level;
     CHECK_EQ(awaited_text(map, {closed}), "fenced");
   }
 }

@@ -31,7 +31,6 @@ TEST_CASE("a leader that cannot store its keys still ends tickets that have expi
   SUBCASE("it has no key") {}
   SUBCASE("it has a key") { store->seeds.resize(1); }
   map::Map map;
-  map.cluster.feature_level = map::level_of_node_keys;
   map.cluster.trust_version = 1;
   map.node_keys[2].node = 2;
   map.node_keys[2].invited_until_ms = host.clock.wall_ms() - 1;

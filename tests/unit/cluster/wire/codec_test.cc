@@ -116,8 +116,6 @@ std::vector<Example> examples() {
       example("FetchBlockReply", FetchBlockReply{true, true, 77, "text"}),
       example("AskSpace", AskSpace{3}),
       example("AskSpaceReply", AskSpaceReply{true, 1ull << 40}),
-      example("Digest", Digest{{1, 2}, 3}),
-      example("DigestReply", DigestReply{true, 1, 2, "text"}),
       example("AskBlocks", AskBlocks{{1, 2}, 3, {4, 5}, {8, 9}, 6}),
       example("AskBlocksReply", AskBlocksReply{DataStatus::stale_epoch, BlockSet(5) << 1000,
                                                ~BlockSet(), a_set(), "why"}),

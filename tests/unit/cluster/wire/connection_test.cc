@@ -290,19 +290,20 @@ TEST_CASE("what a hello claims cannot be changed on its way") {
 }
 
 TEST_CASE("two ends use the newest version of the protocol that both speak") {
-  constexpr Versions only_first{1, 1, 1, 0};
+  constexpr uint8_t least = Versions().protocol_least;
   for (const bool a_older : {false, true}) {
     for (const bool b_older : {false, true}) {
       CAPTURE(a_older);
       CAPTURE(b_older);
       Pair pair;
-      if (a_older) pair.self_a.versions = only_first;
-      if (b_older) pair.self_b.versions = only_first;
+      if (a_older) pair.self_a.versions.protocol_newest = least;
+      if (b_older) pair.self_b.versions.protocol_newest = least;
       pair.join();
-      const uint8_t expected = a_older || b_older ? 1 : protocol_newest;
+      const uint8_t expected = a_older || b_older ? least : protocol_newest;
       CHECK_EQ(pair.a.connection->protocol(), expected);
       CHECK_EQ(pair.b.connection->protocol(), expected);
-      CHECK_EQ(pair.b.connection->peer().versions.protocol_newest, a_older ? 1 : protocol_newest);
+      CHECK_EQ(pair.b.connection->peer().versions.protocol_newest,
+               a_older ? least : protocol_newest);
       pair.a.connection->send(message(MessageType::prepare, 9, 24));
       REQUIRE(pair.world.run_until([&] { return pair.b.messages.size() == 1; }, 1s));
     }
@@ -317,15 +318,24 @@ TEST_CASE("ends without a common version both say what both speak") {
   pair.listen();
   pair.connect();
   REQUIRE(pair.refused());
-  CHECK(pair.a.closed[0].find("the peer speaks protocol version 1 to " + ours +
+  CHECK(pair.a.closed[0].find("the peer speaks protocol version 12 to " + ours +
                               ", this service 98 to 99") != std::string::npos);
-  CHECK(pair.b.closed[0].find("the peer speaks protocol version 98 to 99, this service 1 to " +
+  CHECK(pair.b.closed[0].find("the peer speaks protocol version 98 to 99, this service 12 to " +
                               ours) != std::string::npos);
+}
+
+TEST_CASE("a peer below the floor is refused with the release that it needs first") {
+  Pair pair;
+  pair.self_a.versions = {.protocol_least = 1, .protocol_newest = 11};
+  pair.listen();
+  pair.connect();
+  REQUIRE(pair.refused());
+  CHECK(pair.b.closed[0].find("install release 0.4.0 on the peer first") != std::string::npos);
 }
 
 TEST_CASE("a message queued before the handshake is framed for the version that it chooses") {
   Pair pair;
-  pair.self_b.versions = {1, 1, 1, 0};
+  pair.self_b.versions.protocol_newest = Versions().protocol_least;
   pair.listen();
   pair.connect();
   REQUIRE(pair.world.run_until([&] { return pair.a.connection != nullptr; }, 1s));
@@ -342,7 +352,7 @@ TEST_CASE("a hello of another protocol version is refused with both versions nam
   hello.protocol_newest = 99;
   const Status status = right.take_hello(struct_bytes(hello));
   REQUIRE_FALSE(status.ok());
-  CHECK(status.error().message().find("protocol version 99, this service 1 to " +
+  CHECK(status.error().message().find("protocol version 99, this service 12 to " +
                                       std::to_string(protocol_newest)) != std::string::npos);
 }
 

@@ -123,8 +123,6 @@ inline void add_of_clients(std::vector<Sample>& to) {
   add(to, T::read_reply, ReadReply{DataStatus::stale_epoch, {2, 3}, disk_set(), "why"});
   add(to, T::write, WriteRequest{{1, 2}, 3, {4, 5}, 6, 7, {8, 9}, 10, 11, true, 12, {13, 14}});
   add(to, T::write_reply, WriteReply{DataStatus::busy, disk_set(), "why"});
-  add(to, T::digest, Digest{{1, 2}, 3});
-  add(to, T::digest_reply, DigestReply{true, 2, 3, "text"});
   add(to, T::ask_statistics, AskStatistics{});
   add(to, T::statistics_reply, StatisticsReply{1, 2, 3, 4, 5, {{6, 7, 8, 9, 10, 11, 12, 13, 14}}});
   add(to, T::ask_blocks, AskBlocks{{1, 2}, 3, {4, 5}, {6, 7}, 8});
@@ -144,8 +142,6 @@ inline void add_of_clients(std::vector<Sample>& to) {
       HolderRead{{{1, 2}, 3, {4, 5}, 6, 7, {8, 9}, true}, early_version(10, 11)});
   add(to, T::digest_part, DigestPart{{1, 2}, 3, {4, 5}});
   add(to, T::digest_part_reply, DigestPartReply{{true, 1, 2, "t"}, {3, 4}, true});
-  add(to, T::conditional_write,
-      ConditionalWrite{{{1, 2}, 3, {4, 5}, 6, 1, {8, 9}, 10, 11, false, 12, {13}}, 14});
   add(to, T::partial_write,
       PartialWrite{{{1, 2}, 3, {4, 5}, 6, 1, {8, 9}, 10, 11, false, 12, {13}}, {{{14, 15}}, true}});
   add(to, T::incoming_write,

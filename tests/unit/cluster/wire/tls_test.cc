@@ -91,7 +91,6 @@ TEST_CASE("the cluster key admits a peer only until node keys are required") {
   rig.map.cluster.node_keys_required = false;
   SUBCASE("its key is unknown") { rig.dialler.store->seeds = {node_seed(7)}; }
   SUBCASE("it has no key") { rig.dialler.key.node_keys.reset(); }
-  SUBCASE("it is of an older release") { rig.dialler.self.versions.protocol_newest = 9; }
   REQUIRE(rig.connect());
   CHECK(rig.carries(marked));
   rig.map.cluster.node_keys_required = true;

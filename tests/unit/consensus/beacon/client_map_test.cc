@@ -7,8 +7,7 @@ using namespace sp::test;
 namespace {
 
 struct WithVolumes {
-  explicit WithVolumes(Versions versions = {}) {
-    c.versions[1] = versions;
+  WithVolumes() {
     c.form();
     server = &c.add_service(ServiceKind::server, 1);
     mgmt = &c.add_management(1);
@@ -120,13 +119,5 @@ TEST_CASE("a client gets the volume that it names, also when the name comes late
     w.agree(map::UpdateVolume{.volume = w.id("later"), .rename = "old"});
     w.agree(map::UpdateVolume{.volume = w.id("a"), .rename = "later"});
     CHECK_EQ(w.seen(), "laterold");
-  }
-}
-
-TEST_CASE("a client gets the whole map while the cluster may have older beacons") {
-  for (const uint8_t protocol : {uint8_t{9}, uint8_t{10}}) {
-    WithVolumes w({.protocol_newest = protocol, .feature_level_newest = 8});
-    w.start_client("a");
-    CHECK_EQ(w.seen(), "abc");
   }
 }

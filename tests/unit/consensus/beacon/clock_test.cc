@@ -13,7 +13,6 @@ constexpr int64_t hour_ms = 3'600'000, day_ms = 24 * hour_ms, begin_ms = 1'800'0
 // A leader's clock, fed by nodes whose clocks are `ahead_ms` of the true time.
 struct Clocks {
   explicit Clocks(NodeId nodes) {
-    map.cluster.feature_level = map::level_of_clock;
     for (NodeId id = 1; id <= nodes; ++id) map.nodes[id] = {.id = id, .up = true};
   }
   int64_t true_ms() const { return begin_ms + (now.ns - start.ns) / 1'000'000; }
@@ -125,7 +124,7 @@ TEST_CASE("after a start of all nodes the time goes on from what was agreed last
     c.pass(4s);
     CHECK_EQ(c.due_ms(), 0);
   }
-  SUBCASE("with nothing agreed, as below feature level 8") {
+  SUBCASE("with nothing agreed") {
     c.pass(100ms);
     CHECK_EQ(c.due_ms(), -1);
   }

@@ -6,7 +6,7 @@ using namespace sp::test;
 
 namespace {
 
-constexpr Versions older{1, 1, 1, 0};
+constexpr Versions older{.protocol_newest = 12, .feature_level_newest = 11};
 
 struct Nodes : Cluster {
   explicit Nodes(uint32_t count) : Cluster(count) {
@@ -149,17 +149,17 @@ TEST_CASE("the feature level waits for the last older node, which then knows it"
   REQUIRE(cluster.run_until([&] { return cluster.formed() && cluster.leader() != 0; }, 30s));
   auto& mgmt = cluster.add_service(ServiceKind::mgmt, 1);
   const auto level = [&] { return cluster.map(1).cluster.feature_level; };
-  CHECK_EQ(level(), 1);
+  CHECK_EQ(level(), 11);
   for (NodeId id = 1; id <= 3; ++id) {
     std::string why;
-    for (int i = 0; i < 20 && why.find("levels up to 1 only") == std::string::npos; ++i) {
-      const auto raised = cluster.command(mgmt, map::RaiseFeatureLevel{2});
+    for (int i = 0; i < 20 && why.find("levels up to 11 only") == std::string::npos; ++i) {
+      const auto raised = cluster.command(mgmt, map::RaiseFeatureLevel{12});
       REQUIRE_FALSE(raised.ok());
       why = raised.error().message();
       cluster.world.run_for(200ms);
     }
-    CHECK_MESSAGE(why.find("levels up to 1 only") != std::string::npos, why);
-    const auto early = cluster.command(mgmt, map::SetNodeVoting{1, false});
+    CHECK_MESSAGE(why.find("levels up to 11 only") != std::string::npos, why);
+    const auto early = cluster.command(mgmt, map::NoteOutage{1});
     CHECK_FALSE(early.ok());
     cluster.versions[id] = {};
     cluster.kill(id);
@@ -167,9 +167,9 @@ TEST_CASE("the feature level waits for the last older node, which then knows it"
     REQUIRE(cluster.run_until(
         [&] { return cluster.formed() && cluster.leader() != 0 && mgmt.leased(); }, 30s));
   }
-  REQUIRE(cluster.run_until([&] { return cluster.command(mgmt, map::RaiseFeatureLevel{2}).ok(); },
+  REQUIRE(cluster.run_until([&] { return cluster.command(mgmt, map::RaiseFeatureLevel{12}).ok(); },
                             20s));
-  CHECK(cluster.run_until([&] { return level() == 2; }, 5s));
+  CHECK(cluster.run_until([&] { return level() == 12; }, 5s));
   // Back to the older version: it says why not.
   cluster.versions[3] = older;
   cluster.kill(3);

@@ -147,7 +147,7 @@ TEST_CASE("a request between a change of the map and the word of it is held agai
   CHECK_EQ(facts.volume(map, 5).attachment(3), nullptr);
 }
 
-TEST_CASE("deleted snapshots are merged once every node knows of that, and not before") {
+TEST_CASE("a deleted snapshot is merged into the layer below it") {
   map::Map map = some_map();
   map.lineages[5].volume = 5;
   map.lineages[5].layer = 9;
@@ -156,11 +156,7 @@ TEST_CASE("deleted snapshots are merged once every node knows of that, and not b
   map.layers[9] = {.id = 9, .parent = 7, .writer = 5, .holders = 1, .children = 0};
   MapFacts facts;
   facts.map_changed(map, {});
-  map.cluster.feature_level = 3;
-  CHECK(facts.merges(map).empty());
   CHECK_NE(facts.ghosts_hash(map), 0);
-  // The row of the cluster says so, and no layer changes.
-  map.cluster.feature_level = 4;
   REQUIRE_EQ(facts.merges(map).size(), 1);
   CHECK_EQ(facts.merges(map).front().from, 7);
   CHECK_EQ(facts.merges(map).front().into, 5);

@@ -162,22 +162,6 @@ TEST_CASE("a disk that fills with objects refuses writes in the same order") {
   CHECK_EQ(answer_at(fill, Use::overwrite), Space::Answer::enough);
 }
 
-TEST_CASE("by the figure of older servers, growth stops at their mark and overwrites go on") {
-  const auto answer = [](uint64_t per_mille, Use use) {
-    const wire::DiskFill fill = filled_to(per_mille);
-    Space space;
-    space.told(disk, {fill.blocks_total}, older_figure(fill, other_servers), {});
-    return space.room(disk, {use, 1, other_servers}, {});
-  };
-  CHECK_EQ(answer(930, Use::incoming), Space::Answer::enough);
-  CHECK_EQ(answer(934, Use::incoming), Space::Answer::full);
-  CHECK_EQ(answer(934, Use::growth), Space::Answer::enough);
-  CHECK_EQ(answer(936, Use::growth), Space::Answer::full);
-  CHECK_EQ(answer(980, Use::hole), Space::Answer::enough);
-  CHECK_EQ(answer(980, Use::overwrite), Space::Answer::enough);
-  CHECK_EQ(answer(985, Use::hole), Space::Answer::full);
-}
-
 TEST_CASE("a server that was idle sends one large write to a small disk that was filling up") {
   const wire::DiskFill fill{30'000, 24'000, 0, 4096, 0};
   const Space::Wish wish{Use::growth, 256, other_servers};
