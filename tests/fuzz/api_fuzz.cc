@@ -107,7 +107,6 @@ std::shared_ptr<wire::KeyStore> lose_secret_key(map::Map& map) {
 }
 
 void damage_all_logs(map::Map& map) {
-  map.cluster.feature_level = map::level_of_outdated_disks;
   for (auto& [id, disk] : map.disks) {
     disk.up = false;
     map.services.at(disk.server).start_id = 1;
@@ -120,7 +119,6 @@ void damage_all_logs(map::Map& map) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::string_view input(reinterpret_cast<const char*>(data), std::min<size_t>(size, 65536));
   mgmt::test::Bench bench;
-  bench.member.row.cluster.feature_level = map::level_of_systems;
   for (const NodeId node : {1, 2, 3})
     bench.member.row.node_keys[node] = {
         .node = node,
@@ -137,7 +135,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (input.starts_with("POST SpOutdatedAccept")) damage_all_logs(bench.member.row);
   if (input.starts_with("POST SpServerForget")) {
     const ServiceId spare{ServiceKind::server, 1, 2};
-    bench.member.row.cluster.feature_level = 11;
     bench.member.row.services[spare].id = spare;
   }
   if (input.starts_with("GET SpSystem")) {

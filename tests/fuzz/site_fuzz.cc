@@ -9,6 +9,7 @@
 #include "backup/sites/server.h"
 #include "fuzz/parsers.h"
 #include "platform/base/checksum.h"
+#include "platform/base/versions.h"
 #include "unit/mgmt/fake_member.h"
 
 namespace {
@@ -146,7 +147,7 @@ std::deque<std::string> session_of(std::string_view input, std::vector<std::stri
 void furnish(mgmt::test::Bench& bench) {
   map::Map& map = bench.member.row;
   map.cluster.id = 1;
-  map.cluster.feature_level = map::level_of_trash;
+  map.cluster.feature_level = feature_level_least;
   map.buckets[api::sites_bucket].pairs["berlin"] =
       "[site:berlin]\nid = 2.b\naccept = gold backups\nroom = 1M\nmin-delete-delay = 7d\n";
   bench.start("POST", "VolumeSnapshot/alpha", R"({"name":"secret"})");

@@ -208,13 +208,9 @@ TEST_CASE("points that nothing moves for a day are a problem") {
   CHECK(problems_of(shelf.estate()).empty());
 }
 
-TEST_CASE("the keys of tiers and hooks need level 11, and a hook is only a name") {
-  for (const char* keys : {"tier = hdd", "freeze = guest-agent.sh"}) {
-    const TieredShelf shelf(keys);
-    CHECK(!check_level(shelf.config, 10).ok());
-    CHECK(check_level(shelf.config, 11).ok());
-  }
-  CHECK(check_level(TieredShelf("").config, 1).ok());
+TEST_CASE("a hook is only a name") {
+  for (const char* keys : {"tier = hdd", "freeze = guest-agent.sh"})
+    CHECK_MESSAGE(parse_config(tier_policies(keys), "test").ok(), keys);
   for (const char* keys :
        {"freeze = /bin/sh", "freeze = ../sp.toml", "freeze = ..", "freeze = a b",
         "freeze = a\nfreeze-timeout = 1h", "freeze-timeout = 5s", "tier-after = 1d", "tier = a/b"})

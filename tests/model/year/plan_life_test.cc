@@ -1,6 +1,7 @@
 // A plan of sp-dr(8) while its volumes are renamed, deleted, restored and frozen.
 #include <doctest/doctest.h>
 
+#include "mgmt/system/departing.h"
 #include "model/year/two_sites.h"
 #include "tools/replicate/verbs.h"
 
@@ -89,6 +90,23 @@ TEST_CASE("a switch is refused while a copy at the other site is known to be bad
   REQUIRE(fails_with(sites.switch_to(sites.rome, sites.berlin), "it differs"));
   sites.store(sites.berlin, station::state_bucket, {{key, R"({"vmid:9":"it differs"})"}});
   sites.switch_to(sites.rome);
+}
+
+TEST_CASE("a switch is refused while a volume moves to another member") {
+  TwoSites sites("volume:db");
+  sites.create(sites.berlin, "db");
+  ModelCluster& berlin = sites.berlin.cluster;
+  const mgmt::DepartureWish wish{berlin.map().find_volume("db")->id,
+                                 sites.potsdam.cluster.map().cluster.id, "all"};
+  const map::Departure move = mgmt::plan_departure(berlin.core(), wish, "", berlin.usage())->row;
+  REQUIRE_EQ(trouble(berlin.apply(map::BeginDeparture{move})), "");
+  REQUIRE(fails_with(sites.switch_to(sites.rome, sites.berlin), "db is being moved to another"));
+  CHECK(sites.read(sites.berlin, "db") == 1);
+  REQUIRE_EQ(trouble(berlin.apply(map::CancelDeparture{move.id})), "");
+  REQUIRE_EQ(trouble(berlin.apply(map::EndDeparture{move.id, false})), "");
+  sites.switch_to(sites.rome);
+  CHECK(sites.read(sites.rome, "db") == 1);
+  CHECK(sites.read(sites.berlin, "db") == 0);
 }
 
 TEST_CASE("an interrupted fail-over goes on although the sites group volumes differently") {

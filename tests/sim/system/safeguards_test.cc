@@ -36,11 +36,10 @@ TEST_CASE("a volume that a cloud acquires stays and serves, until the safeguards
   rig.verify(disk);
 }
 
-TEST_CASE("a low feature level allows fewer copies, but only the setting allows clear text") {
+TEST_CASE("only the setting allows fewer copies and clear text") {
   SystemRig rig(2, 1, SystemRig::setup_of(1), false);
   mgmt::CheckStep step;
   step.manifest.value.rows.emplace_back().template_name = "work";
-  step.generations.emplace();
   step.protection.emplace().value = {{"work", {3, 3, 2, 3, false}}};
   const auto warnings = [&](mgmt::Leniency leniency) {
     step.leniency = static_cast<uint32_t>(leniency);
@@ -48,9 +47,9 @@ TEST_CASE("a low feature level allows fewer copies, but only the setting allows 
     return found.ok() ? std::to_string(found->size()) : "refused";
   };
   CHECK_EQ(warnings(mgmt::Leniency::none), "refused");
-  CHECK_EQ(warnings(mgmt::Leniency::by_level), "1");
+  CHECK_EQ(warnings(mgmt::Leniency::by_setting), "1");
   step.encrypts = true;
-  CHECK_EQ(warnings(mgmt::Leniency::by_level), "refused");
+  CHECK_EQ(warnings(mgmt::Leniency::none), "refused");
   CHECK_EQ(warnings(mgmt::Leniency::by_setting), "2");
 }
 

@@ -30,18 +30,12 @@ TEST_CASE("a malformed answer to a change leaves its outcome open") {
         Reason::in_use);
 }
 
-TEST_CASE("the reason of an error comes from its name, else its header, else its text") {
+TEST_CASE("the reason of an error comes from its name, else from its header") {
   const std::string text = "Split needs feature level 9";
   const Reason sent = reason_of_word(reason_word(Reason::unknown_client));
   CHECK(received_error(names::forbidden, text, sent).reason() == Reason::forbidden);
   CHECK(received_error(names::refused, text, sent).reason() == Reason::unknown_client);
-  CHECK(received_error(names::refused, text).reason() == Reason::level_too_low);
+  CHECK(received_error(names::refused, text).reason() == Reason::none);
   CHECK(received_error(names::refused, "no", reason_of_word("newer")).reason() == Reason::none);
   CHECK(received_error("newer", "no").code() == Code::failed);
-}
-
-TEST_CASE("the first release's refusal of MultiCluster is known under any name") {
-  for (const std::string_view name : {names::not_supported, names::refused})
-    CHECK(received_error(name, "MultiCluster are not available").reason() ==
-          Reason::no_multi_cluster);
 }

@@ -122,9 +122,7 @@ class Recorder {
 
   void run_event(const std::string& name, uint16_t number) {
     ReplayBench::State& state = bench_.change_state();
-    if (name == "level")
-      state.map.cluster.feature_level = number;
-    else if (name == "node-down")
+    if (name == "node-down")
       REQUIRE(apply_really(state.map, map::NodeDown{static_cast<NodeId>(number)}).ok());
     else if (name == "name-seen-elsewhere")
       state.map.shadows["v"] = {"v", number};

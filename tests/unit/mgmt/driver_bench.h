@@ -1,4 +1,4 @@
-// A Bench that is asked as the driver of a cloud asks: at the newest feature level, with a second
+// A Bench that is asked as the driver of a cloud asks: with a second
 // template "t2" on disk sets of its own.
 #pragma once
 #include "checks.h"
@@ -10,7 +10,6 @@ struct DriverBench : Bench {
   DriverBench() {
     careful = false;
     map::Map& map = member.row;
-    map.cluster.feature_level = map::level_of_clouds;
     map.templates["t2"] = {.name = "t2", .copies = 2, .place_all = "ssd", .group = 2};
     map.groups[2] = {.id = 2, .template_name = "t2", .set_count = 1, .copies = 2};
     const std::vector<DiskId> disks{100, 300};

@@ -167,8 +167,7 @@ TEST_CASE("a driver adds a writer, and a person is asked") {
   const Response unknown =
       bench.call("POST", "VolumesReassign", R"([{"volume":"alpha","rw":[9]}])");
   CHECK(mentions(unknown, R"("invalidParam","descr":"No such client registered")"));
-  SUBCASE("careful") { bench.careful = true; }
-  SUBCASE("older") { bench.member.row.cluster.feature_level = map::level_of_clouds - 1; }
+  bench.careful = true;
   CHECK(bench.error("POST", "VolumesReassign", R"([{"volume":"alpha","rw":[3]}])") ==
         "operationRefused");
   CHECK_FALSE(last_command<map::Reassign>(bench).force);

@@ -90,12 +90,6 @@ TEST_CASE_FIXTURE(SpreadBench,
     member.row.maintenance[3] = {3};
     repair = [this] { member.row.maintenance.clear(); };
   }
-  SUBCASE("an upgrade is under way") {
-    const ServiceId old{ServiceKind::mgmt, 2, 1};
-    for (auto& [id, row] : member.row.services) row.version = "0.4.0";
-    member.row.services[old] = {.id = old, .up = true, .version = "0.3.0"};
-    repair = [this, old] { member.row.services.erase(old); };
-  }
   SUBCASE("the service reports a trouble") {
     news[service(2)].troubles = {{"the address is in use"}};
     repair = [this] { news.clear(); };

@@ -2,6 +2,7 @@
 
 #include "consensus/state/apply.h"
 #include "platform/base/assert.h"
+#include "platform/base/versions.h"
 
 namespace sp::mgmt::test {
 
@@ -97,7 +98,7 @@ map::Map sample_map() {
                  .name = "demo",
                  .volume_last = 2,
                  .active_mgmt = ServiceId{ServiceKind::mgmt, 1, 1}};
-  map.cluster.feature_level = 8;
+  map.cluster.feature_level = feature_level_least;
   map.cluster.group_last = 2;  // some tests add a second one by hand
   for (NodeId node = 1; node <= 3; ++node) {
     map.nodes[node] = {.id = node,

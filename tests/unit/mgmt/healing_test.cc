@@ -15,8 +15,8 @@ namespace {
 // The delay is a minute. Nodes 1 to 4 have the disks 10, 11 to 40, 41, of 1000 MiB each.
 struct HealBench : StateBench {
   using Disks = std::vector<DiskId>;
-  explicit HealBench(uint32_t level = map::level_of_healing_by_template) : StateBench(level) {
-    if (level >= map::level_of_healing) post("SpHealingSet", R"({"afterSeconds":60})");
+  HealBench() {
+    post("SpHealingSet", R"({"afterSeconds":60})");
     fill(100);
   }
 
@@ -127,10 +127,6 @@ struct HealBench : StateBench {
   }
 };
 
-struct HealBenchAtLevel9 : HealBench {
-  HealBenchAtLevel9() : HealBench(9) {}
-};
-
 }  // namespace
 
 TEST_CASE_FIXTURE(HealBench, "healing: a disk that stays down is rebuilt after the delay") {
@@ -239,8 +235,7 @@ TEST_CASE_FIXTURE(HealBench, "healing: the drain of an administrator is never un
   agreed.refused(map::HealDisks{{20}, true, 1}, Code::stale, "not a healed disk");
 }
 
-TEST_CASE_FIXTURE(HealBenchAtLevel9,
-                  "healing: it waits for a paused drain, unless that disk is empty") {
+TEST_CASE_FIXTURE(HealBench, "healing: it waits for a paused drain, unless that disk is empty") {
   post("DiskSoftEject/20");
   SUBCASE("with copies") {
     post("DiskSoftEjectPause/20");
@@ -259,7 +254,7 @@ TEST_CASE_FIXTURE(HealBenchAtLevel9,
   }
 }
 
-TEST_CASE_FIXTURE(HealBenchAtLevel9, "healing: it waits while two fault sets are affected") {
+TEST_CASE_FIXTURE(HealBench, "healing: it waits while two fault sets are affected") {
   fail_disk(20);
   fail_disk(30);
   pass(600);
@@ -290,8 +285,7 @@ TEST_CASE_FIXTURE(HealBench, "healing: two nodes of one rack are one fault set")
   CHECK(is_whole());
 }
 
-TEST_CASE_FIXTURE(HealBenchAtLevel9,
-                  "healing: a second failure is healed when the first one is over") {
+TEST_CASE_FIXTURE(HealBench, "healing: a second failure is healed when the first one is over") {
   fail_disk(20);
   pass(61);
   fail_disk(30);
@@ -327,7 +321,7 @@ TEST_CASE_FIXTURE(HealBench, "healing: it waits for the maintenance of another n
   CHECK(healed(20));
 }
 
-TEST_CASE_FIXTURE(HealBenchAtLevel9, "healing: a disk with the only complete copy is left alone") {
+TEST_CASE_FIXTURE(HealBench, "healing: a disk with the only complete copy is left alone") {
   map::PutTemplate single = state::test::put_template("single");
   single.row.copies = single.row.min_copies = 1;
   happen(single);
@@ -542,15 +536,10 @@ TEST_CASE_FIXTURE(HealBench, "healing: a command that is lost is proposed again"
   CHECK(healed(20));
 }
 
-TEST_CASE("healing: it begins with feature level 9, and can be turned off") {
-  HealBench bench(8);
-  CHECK_FALSE(bench.data("GET", "SpHealing")["healing"].boolean_or_false());
-  CHECK_EQ(bench.data("GET", "SpHealing")["moveRate"].integer_or_zero(), 0);
-  bench.fail_disk(20);
-  bench.pass(4000);
-  CHECK_EQ(bench.said(), "");
-  bench.happen(map::RaiseFeatureLevel{9});
+TEST_CASE("healing: it can be turned off") {
+  HealBench bench;
   bench.post("SpHealingSet", R"({"healing":false})");
+  bench.fail_disk(20);
   bench.pass(1830);
   CHECK_EQ(bench.proposed(), 0);
   CHECK_EQ(bench.said(), "note: the copies of disk 20 are not rebuilt: healing is turned off");
@@ -643,9 +632,8 @@ TEST_CASE_FIXTURE(HealBench, "healing: it waits while half of the disks are down
 }
 
 TEST_CASE("healing: it can be kept off while the level is raised, and so can splitting") {
-  HealBench bench(8);
-  bench.agreed.refused(map::RaiseFeatureLevel{9, true}, Code::invalid, "level 10");
-  bench.post("SpFeatureLevelRaise", R"({"level":10,"healing":false,"splitting":false})");
+  HealBench bench;
+  bench.post("SpFeatureLevelRaise", R"({"level":12,"healing":false,"splitting":false})");
   CHECK(bench.member.row.cluster.healing_off);
   CHECK(bench.member.row.cluster.splitting_off);
 }

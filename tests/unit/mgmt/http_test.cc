@@ -490,10 +490,8 @@ TEST_CASE("a service that is not active passes the requests of drivers on") {
   CHECK_FALSE(seen.by_default);  // the passive service has decided it
   driver_asks(passive, "GET /ctrl/1.0/X?json=%7B%22a%22%3A1%7D");
   CHECK(seen.json == R"({"a":1})");
-  // Commands find the active one themselves, those of the first release too; and nothing is passed
-  // on twice.
-  for (const char* header : {"Sp-Rules: careful\r\n", "User-Agent: cpp-httplib/0.11.4\r\n",
-                             "Sp-Passed-On-For: 10.0.0.1\r\n"})
+  // Commands find the active one themselves, and nothing is passed on twice.
+  for (const char* header : {"Sp-Rules: careful\r\n", "Sp-Passed-On-For: 10.0.0.1\r\n"})
     CHECK(driver_asks(passive, "POST /ctrl/1.0/X", header).find("notActive") != std::string::npos);
   CHECK(active.requests == 2);
 }

@@ -14,10 +14,7 @@ using namespace std::chrono_literals;
 namespace {
 
 struct LateBench : Bench {
-  explicit LateBench(uint32_t level = map::level_of_premises) {
-    member.row.cluster.feature_level = level;
-    replace_service();
-  }
+  LateBench() { replace_service(); }
   // The new one knows nothing of what the old one has proposed.
   void replace_service() {
     ApiOptions options{{ServiceKind::mgmt, 1, 1}, "secret-token", 7, stored};
@@ -49,7 +46,7 @@ std::string members_with(const std::string& id, const std::string& state = "acti
 // Runs of VolumeCare, by a clock of their own.
 struct CaringBench : LateBench, sp::api::AsyncClient, keeper::Process {
   using LateBench::call;
-  explicit CaringBench(uint32_t level) : LateBench(level) {
+  CaringBench() {
     data("POST", "KV/Create/volumecare");
     keep_last(1);
     for (const char* name : {"a", "b"})
@@ -133,7 +130,7 @@ struct CaringBench : LateBench, sp::api::AsyncClient, keeper::Process {
 
 // Volume a is in member b, under a new id. Its recovery points have stayed.
 struct MovedBench : CaringBench {
-  MovedBench() : CaringBench(map::level_of_premises) {
+  MovedBench() {
     keep_last(3);
     const Value before = data("GET", "Volume/a").elements().at(0);
     row = fmt::format(R"([{{"globalId":"b.b.x","clusterId":"b","creationTimestamp":1,)"
@@ -221,23 +218,21 @@ TEST_CASE("late: an addition to the size never makes a volume smaller") {
 }
 
 TEST_CASE("late: retention spares all of a point that was pinned after it had looked") {
-  for (const uint32_t level : {map::level_of_premises - 1, map::level_of_premises}) {
-    CaringBench bench(level);
-    const std::string update =
-        "SnapshotUpdate/~" + global_id(bench.member.row.cluster.id, bench.first_point[0]);
-    const auto pin = [&] { bench.data("POST", update, R"({"tags":{"sp-base.dr.p":"1"}})"); };
-    CHECK(bench.run(pin).deleted.empty());
-    CHECK_EQ(bench.left_of_first(), 2);
-    bench.member.row.volumes.at(bench.first_point[0]).tags.erase("sp-base.dr.p");
-    CHECK_EQ(bench.run().deleted.size(), 2);
-    CHECK(std::ranges::none_of(bench.first_point, [&](VolumeId id) {
-      return bench.member.row.volumes.contains(id) && !map::is_in_trash(bench.member.row, id);
-    }));
-  }
+  CaringBench bench;
+  const std::string update =
+      "SnapshotUpdate/~" + global_id(bench.member.row.cluster.id, bench.first_point[0]);
+  const auto pin = [&] { bench.data("POST", update, R"({"tags":{"sp-base.dr.p":"1"}})"); };
+  CHECK(bench.run(pin).deleted.empty());
+  CHECK_EQ(bench.left_of_first(), 2);
+  bench.member.row.volumes.at(bench.first_point[0]).tags.erase("sp-base.dr.p");
+  CHECK_EQ(bench.run().deleted.size(), 2);
+  CHECK(std::ranges::none_of(bench.first_point, [&](VolumeId id) {
+    return bench.member.row.volumes.contains(id) && !map::is_in_trash(bench.member.row, id);
+  }));
 }
 
 TEST_CASE("late: the last point of an old name stays until an older one is known as a leftover") {
-  CaringBench bench(map::level_of_premises);
+  CaringBench bench;
   bench.keep_last(2);
   bench.run();
   bench.keep_last(1);
@@ -266,11 +261,9 @@ TEST_CASE("late: the last point of an old name stays until an older one is known
 }
 
 TEST_CASE("late: retention deletes nothing by a policy that was replaced after it had looked") {
-  for (const uint32_t level : {map::level_of_premises - 1, map::level_of_premises}) {
-    CaringBench bench(level);
-    CHECK(bench.run([&] { bench.keep_last(5); }).deleted.empty());
-    CHECK_EQ(bench.left_of_first(), 2);
-  }
+  CaringBench bench;
+  CHECK(bench.run([&] { bench.keep_last(5); }).deleted.empty());
+  CHECK_EQ(bench.left_of_first(), 2);
 }
 
 TEST_CASE("late: what a request has seen is held to the map again when it is agreed") {
@@ -313,7 +306,7 @@ TEST_CASE("late: requests that do not say what was seen are refused") {
 }
 
 TEST_CASE("a machine counts as deleted only when no member of the system has a volume of it") {
-  CaringBench bench(map::level_of_premises);
+  CaringBench bench;
   bench.keep_last(3);
   const Value first_a = bench.data("GET", "Volume/a");
   bench.members = members_with(first_a.elements().at(0)["clusterId"].text_or_empty());
@@ -379,7 +372,7 @@ TEST_CASE("a volume that was deleted in a member stays deleted when that member 
 }
 
 TEST_CASE("a deleted volume that no other member ever had is not sought in each run") {
-  CaringBench bench(map::level_of_premises);
+  CaringBench bench;
   bench.keep_last(3);
   size_t questions = 0;
   bench.other_members = [&questions](const std::string&) -> Result<Value> {
@@ -394,7 +387,7 @@ TEST_CASE("a deleted volume that no other member ever had is not sought in each 
 }
 
 TEST_CASE("retention deletes nothing if an answer lacks a required member") {
-  CaringBench bench(map::level_of_premises);
+  CaringBench bench;
   bench.keep_last(2);
   bench.run();
   bench.keep_last(1);
@@ -417,7 +410,7 @@ TEST_CASE("retention deletes nothing if an answer lacks a required member") {
 }
 
 TEST_CASE("retention spares the recovery point that a move copies") {
-  CaringBench bench(map::level_of_premises);
+  CaringBench bench;
   bench.other_members = [](const std::string&) -> Result<Value> {
     return Error(Code::not_found, "no such volume");
   };

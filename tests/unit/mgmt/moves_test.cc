@@ -101,9 +101,6 @@ TEST_CASE("a volume is rebased onto a snapshot, or on nothing") {
 TEST_CASE("limits of a template are for its volumes when that is asked for") {
   Bench bench;
   const std::string call = "VolumeTemplateUpdate/" + bench.member.row.templates.begin()->first;
-  bench.member.row.cluster.feature_level = map::level_of_moves - 1;
-  CHECK(bench.error("POST", call, R"({"iops":500,"propagate":true})") == "invalidParam");
-  bench.member.row.cluster.feature_level = map::level_of_moves;
   bench.data("POST", call, R"({"iops":400})");
   CHECK(last_command<map::ChangeTemplate>(bench).row.limits.iops == 400);
   bench.data("POST", call, R"({"iops":500,"propagate":true})");
@@ -116,7 +113,6 @@ TEST_CASE("limits of a template are for its volumes when that is asked for") {
 
 TEST_CASE("a new volume may begin without the limits of what it is made of") {
   Bench bench;
-  bench.member.row.cluster.feature_level = map::level_of_moves;
   const std::string used = bench.member.row.templates.begin()->first;
   bench.member.row.templates[used].limits = {.iops = 7, .bytes_per_second = 8, .per_gib = true};
   bench.data("POST", "VolumeCreate",

@@ -13,7 +13,7 @@ using wire::WayState;
 // Nodes with two good networks.
 struct Survey {
   explicit Survey(NodeId nodes) {
-    map.cluster.feature_level = 9;
+    map.cluster.feature_level = feature_level_least;
     for (NodeId node = 1; node <= nodes; ++node) {
       const map::Node& row = map.nodes[node] = {node,
                                                 fmt::format("n{}", node),
@@ -115,8 +115,6 @@ TEST_CASE("a finding names the network and the node, and says whether traffic ha
   survey.map.cluster.drained_networks = 0;
   survey.map.nodes[3].up = false;
   CHECK_EQ(survey.findings(), "");
-  survey.map.cluster.feature_level = 8;
-  CHECK(survey.findings().starts_with("warning NETWORK-SETUP: all nodes depend on network 1"));
 }
 
 TEST_CASE("a node that is far away gives a note, and no warning") {

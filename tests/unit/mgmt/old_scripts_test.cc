@@ -33,30 +33,28 @@ struct LogLines {
 
 }  // namespace
 
-TEST_CASE("a cluster keeps its default rules when its level is raised, unless sp.toml names some") {
-  StateBench old(7), young(8), told(7, {.careful_by_default = false});
-  CHECK(is_careful_by_default(old));
-  for (StateBench* const bench : {&old, &young, &told})
-    bench->post("SpFeatureLevelRaise", R"({"level":9})");
+TEST_CASE("a cluster keeps the default rules that its bucket notes, unless sp.toml names some") {
+  StateBench old, young, told(feature_level_least, {.careful_by_default = false});
+  for (StateBench* const bench : {&old, &told})
+    bench->post("KV/Set/sp-settings", R"({"set":{"default-rules":"careful"}})");
   CHECK(is_careful_by_default(old));
   CHECK_FALSE(is_careful_by_default(young));
   CHECK_FALSE(is_careful_by_default(told));
-  StateBench asked(9, {.careful_by_default = true});
+  StateBench asked(feature_level_least, {.careful_by_default = true});
   CHECK(is_careful_by_default(asked));
 }
 
 TEST_CASE("a level that is refused names the processes of another version") {
   Bench bench;
-  bench.member.row.cluster.feature_level = 8;
-  for (auto& [id, service] : bench.member.row.services) service.version = "0.2.0";
+  for (auto& [id, service] : bench.member.row.services) service.version = "0.5.0";
   const auto raise = [&bench] {
     bench.member.refuse_next =
-        Error(Code::refused, "node 2 ('node2') supports levels up to 8 only");
-    return bench.call("POST", "SpFeatureLevelRaise", R"({"level":9})");
+        Error(Code::refused, "node 2 ('node2') supports levels up to 11 only");
+    return bench.call("POST", "SpFeatureLevelRaise", R"({"level":12})");
   };
   CHECK(mentions(raise(), "restart sp-beacon"));
-  bench.member.row.services.at({ServiceKind::client, 2, 1}).version = "0.1.0";
-  CHECK(mentions(raise(), "but sp-block on node 2 has 0.1.0"));
+  bench.member.row.services.at({ServiceKind::client, 2, 1}).version = "0.4.0";
+  CHECK(mentions(raise(), "but sp-block on node 2 has 0.4.0"));
 }
 
 TEST_CASE_FIXTURE(StateBench, "a revert to another volume's snapshot keeps the old content") {

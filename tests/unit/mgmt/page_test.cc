@@ -42,7 +42,6 @@ void add_volumes(Bench& bench, VolumeId count) {
 // Volume alpha is the machine cvm=a, with a point of `age_s` ago; beta has no policy.
 struct CareBench : Bench {
   CareBench() {
-    member.row.cluster.feature_level = map::level_of_trash;
     member.row.volumes[1].tags = {{"cvm", "a"}, {"vc-policy", "gold"}};
     member.row.buckets["volumecare"].pairs["config"] =
         "[format]\nversion = 1.0\n[volumecare]\nmode = primary\nremote = rome\n[policy:gold]\n"

@@ -14,7 +14,7 @@ namespace {
 
 class PlacementWalk : StateBench {
  public:
-  explicit PlacementWalk(uint64_t seed) : StateBench(8 + seed % 2), random_(seed) {
+  explicit PlacementWalk(uint64_t seed) : random_(seed) {
     // Without a template on all disks, more drains are allowed.
     if (one_in(2)) post("VolumeTemplateDelete/t");
     for (const char* const group : {"a", "b"})
@@ -110,7 +110,6 @@ class PlacementWalk : StateBench {
   }
 
   void do_background_work() {
-    if (one_in(20)) attempt(map::RaiseFeatureLevel{9});
     if (one_in(2)) complete_recoveries();
     if (one_in(2)) attempt(map::HealDisks{map::disks_to_heal(agreed.map()), false, 1});
     if (one_in(2)) attempt(map::HealDisks{{any_disk()}, true, 1});

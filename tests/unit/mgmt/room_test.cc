@@ -280,7 +280,6 @@ TEST_CASE_FIXTURE(RoomBench,
                   "the snapshot is refused after which writes could run out of objects") {
   fill("a", "small", 10);  // 1000 objects on each of three disks, if it is written in full
   const auto hold = [this](uint64_t objects) {
-    member.row.cluster.feature_level = 11;
     for (auto& [id, disk] : member.row.disks) disk.capacity_bytes = 100 * mib;
     for (auto& service : member.report_list) {
       service.report.disks[0].objects_used = objects;
@@ -314,7 +313,6 @@ TEST_CASE_FIXTURE(RoomBench,
 TEST_CASE("the forecast keeps the shares that balancing has chosen, as placement does") {
   const RoomBench bench;
   map::Map map = bench.member.row;
-  map.cluster.feature_level = 8;
   const map::Template& row = map.templates.at("t");
   for (auto& [id, set] : map.sets)
     if (id.group == row.group && id.index % 4 != 0)

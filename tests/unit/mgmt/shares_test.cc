@@ -83,7 +83,6 @@ TEST_CASE_FIXTURE(ShareBench, "a share that its owner fails to start is a critic
 
 TEST_CASE_FIXTURE(ShareBench, "a share that is handed on reaches every node") {
   start_target(member.row, map::Protocol::nfs, 3);
-  member.row.cluster.feature_level = share::level_of_named_owners;
   create();
   std::set<ClientId> owners;
   for (int turn = 0; turn < 3; ++turn) {

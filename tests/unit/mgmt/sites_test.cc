@@ -14,7 +14,6 @@ constexpr char bridge_to_rome[] =
 
 struct TwoSites : Bench {
   TwoSites() {
-    member.row.cluster.feature_level = map::level_of_trash;
     data("POST", "LocationAdd", R"({"name":"rome","id":"2gq"})");
     data("POST", "RemoteBridgeAdd", bridge_to_rome);
   }

@@ -225,12 +225,8 @@ TEST_CASE("a volume is made of a snapshot, and follows its policy") {
   CHECK(clone.limits.iops == 7);
   const Value unnamed = bench.data("POST", "VolumeCreate", R"({"parent":"snap"})");
   CHECK(unnamed["name"].text_or_empty() == "~" + unnamed["globalId"].text_or_empty());
-  bench.member.row.templates["other"] = {.name = "other", .place_all = "ssd", .group = 2};
-  bench.member.row.cluster.feature_level = map::level_of_moves - 1;
   for (const char* json :
-       {R"({"name":"c2","parent":"snap","template":"other"})",
-        R"({"name":"c2","parent":"snap","replication":1})",
-        R"({"name":"c2","parent":"snap","iops":"-"})",
+       {R"({"name":"c2","parent":"snap","replication":1})",
         R"({"name":"c2","parent":"snap","baseOn":"alpha"})", R"({"name":"c2","parent":"s n a p"})"})
     CHECK(bench.error("POST", "VolumeCreate", json) == "invalidParam");
   bench.data("POST", "VolumeSnapshot/alpha", R"({"name":"big"})");

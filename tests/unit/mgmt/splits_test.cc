@@ -107,9 +107,6 @@ TEST_CASE("a template on drained disks never stays without disk sets unnoticed")
   StateBench bench(8);
   bench.agree(map::UpdatePlacementGroup{.name = "gone", .add = {20}});
   bench.agree(map::CareForDisk{.disk = 20, .drain = map::Drain::on});
-  for (const char* const request :
-       {R"({"name":"a","placeAll":"gone"})", R"({"name":"b","placeAll":"ssd","placeTail":"gone"})"})
-    CHECK(mentions(bench.call("POST", "VolumeTemplateCreate", request), "'gone' are drained"));
 
   // Version 0.1.0 has created such templates.
   map::PutTemplate put = state::test::put_template("old");
@@ -117,8 +114,11 @@ TEST_CASE("a template on drained disks never stays without disk sets unnoticed")
   bench.agree(put);
   const GroupId group = bench.agreed.map().templates.at("old").group;
   REQUIRE_FALSE(bench.agreed.map().sets.contains({group, 0}));
+  bench.agree(map::RaiseFeatureLevel{feature_level_least});
   bench.post("VolumeTemplateUpdate/old", R"({"minCopies":1})");
-  bench.agree(map::RaiseFeatureLevel{9});
+  for (const char* const request :
+       {R"({"name":"a","placeAll":"gone"})", R"({"name":"b","placeAll":"ssd","placeTail":"gone"})"})
+    CHECK(mentions(bench.call("POST", "VolumeTemplateCreate", request), "'gone' are drained"));
   bench.agree(map::WantSets{group, 32});
   const auto waits_for = [&] {
     return next_split(bench.agreed.map(), bench.agreed.map().groups.at(group), nullptr).waits_for;

@@ -3,12 +3,13 @@
 #pragma once
 #include "checks.h"
 #include "mgmt/planning/api_names.h"
+#include "platform/base/versions.h"
 #include "unit/consensus/state/world.h"
 
 namespace sp::mgmt::test {
 
 struct StateBench : Bench {
-  explicit StateBench(uint32_t level = 9, Access access = {}) {
+  explicit StateBench(uint32_t level = feature_level_least, Access access = {}) {
     const ServiceId self{ServiceKind::mgmt, 1, 1};
     agree(map::RaiseFeatureLevel{level});
     agree(state::test::service_up(self, 7));

@@ -146,7 +146,7 @@ struct SettledBench : SystemBench {
     if (path.ends_with("/entries"))
       return fmt::format(R"({{"entries":"{}"}})", packed(entries[*read_hex(json["key"])]));
     if (path.ends_with("/has"))
-      return R"({"epoch":"0000000000000000","index":1,"answers":[{"state":"here","id":"x"}]})";
+      return R"({"epoch":"0000000000000000","index":1,"answers":[{"state":"here","id":"x","owner":""}]})";
     if (path.ends_with("/guests")) return "[]";
     if (path.ends_with("/departure")) return about_departure;
     return fmt::format(R"({{"rows":"{}","next":0}})", packed(std::map<uint64_t, uint64_t>()));
@@ -638,6 +638,37 @@ TEST_CASE("a node that may have volumes of other members attached is removed onl
   CHECK(mentions(bench.call("POST", "SpNodeRemove/6"), "volumes of other members"));
   bench.post("SpNodeRemove/5", R"({"force":true})");
   CHECK_FALSE(bench.member.row.nodes.contains(5));
+}
+
+TEST_CASE_FIXTURE(SystemBench, "the level is not raised while another member could not follow") {
+  std::optional<MemberAnswer> of_c;
+  links->script = [&of_c](const MemberQuestion& question) {
+    const bool is_asked = question.request.path.ends_with("/level");
+    return is_asked && question.cluster == id_of_c ? of_c : member_says();
+  };
+  SUBCASE("it does not know the question, as 0.4.0") { of_c = member_says(names::refused); }
+  SUBCASE("it is silent") { of_c = MemberAnswer{MemberAnswer::Outcome::lost, 0, "no route"}; }
+  CHECK_NE(outcome(first, "POST SpFeatureLevelRaise", "{'level':12}"), "ok");
+  CHECK_NE(said.find("would lock out"), std::string::npos);
+  CHECK_NE(said.find("cluster 'c'"), std::string::npos);
+  CHECK_EQ(said.find("cluster 'b'"), std::string::npos);
+  CHECK_EQ(member.row.cluster.feature_level, 11);
+  of_c = member_says();
+  pass(30s);
+  done(first, "POST SpFeatureLevelRaise", "{'level':12}");
+  CHECK_EQ(member.row.cluster.feature_level, 12);
+}
+
+TEST_CASE_FIXTURE(SystemBench, "a member says that it can follow once all its services are new") {
+  const auto can_follow = [this](int level) {
+    return outcome(from_b("", "POST SpSystemStep/level", fmt::format("{{'level':{}}}", level)));
+  };
+  CHECK_EQ(can_follow(12), "ok");
+  CHECK_EQ(can_follow(Versions().feature_level_newest + 1), "operationRefused");
+  member.row.services.at({ServiceKind::client, 2, 1}).version = "0.4.0";
+  CHECK_EQ(can_follow(11), "ok");
+  CHECK_EQ(can_follow(12), "operationRefused");
+  CHECK_NE(said.find("node 2 runs a service of version 0.4.0"), std::string::npos);
 }
 
 }  // namespace sp::mgmt::test

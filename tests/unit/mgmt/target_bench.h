@@ -9,7 +9,6 @@ namespace sp::mgmt::test {
 
 struct TargetBench : Bench {
   TargetBench() {
-    member.row.cluster.feature_level = map::level_of_targets;
     member.row.cluster.generation_last = 5;
     for (const auto protocol : {map::Protocol::nvmf, map::Protocol::iscsi})
       for (const NodeId node : {1, 2}) start_target(member.row, protocol, node);

@@ -154,7 +154,6 @@ TEST_CASE("a tenant keeps to its names, nodes, templates and limits") {
 
 TEST_CASE("a tenant chooses only among its policies, and a second cloud may reuse a number") {
   TokenBench bench;
-  bench.agree(map::RaiseFeatureLevel{map::level_of_owners});
   bench.agree(map::CreateBucket{"volumecare"});
   bench.agree(
       map::SetBucket{"volumecare", {}, {{"config", "[policy:gold]\nevery = 1d\nlast = 9\n"}}});
@@ -176,7 +175,6 @@ TEST_CASE("a former tenant's host keeps a volume or its snapshot only if that is
   bench.tenant("beta");
   bench.done(acme, "POST VolumeCreate", TokenBench::volume("a"));
   bench.done(acme, "POST VolumeSnapshot/a", "{'name':'shot'}");
-  bench.done(bench.first, "POST KV/Set/sp-settings", "{'set':{'safeguards':'refuse'}}");
   const char* use = "[{'volume':'a','rw':[2]}]";
   SUBCASE("the volume") {}
   SUBCASE("its snapshot") { use = "[{'snapshot':'shot','ro':[2]}]"; }
@@ -191,20 +189,16 @@ TEST_CASE("a former tenant's host keeps a volume or its snapshot only if that is
   CHECK(give("{'tenant':'acme'}") == "ok");
 }
 
-TEST_CASE("a safeguard warns below level 10 or by the setting, and the status shows it for a day") {
+TEST_CASE("a safeguard warns by the setting, and the status shows it for a day") {
   TokenBench bench;
   const std::string acme = bench.tenant("acme", ",'nodes':[2]");
   bench.tenant("beta");
   bench.done(acme, "POST VolumeCreate", TokenBench::volume("a"));
   bench.done(acme, "POST VolumesReassign", "[{'volume':'a','rw':[2]}]");
   const std::string give = "POST SpVolumeSetTenant/a";
-  SUBCASE("by the level") { REQUIRE(bench.member.row.cluster.feature_level == 9); }
-  SUBCASE("by the setting") {
-    bench.agree(map::RaiseFeatureLevel{10});
-    CHECK(bench.outcome(bench.first, give, "{'tenant':''}") == "operationRefused");
-    CHECK(bench.said.find("'sp-kv set sp-settings safeguards warn'") != std::string::npos);
-    bench.done(bench.first, "POST KV/Set/sp-settings", "{'set':{'safeguards':'warn'}}");
-  }
+  CHECK(bench.outcome(bench.first, give, "{'tenant':''}") == "operationRefused");
+  CHECK(bench.said.find("'sp-kv set sp-settings safeguards warn'") != std::string::npos);
+  bench.done(bench.first, "POST KV/Set/sp-settings", "{'set':{'safeguards':'warn'}}");
   const auto findings_after = [&](int64_t hours) {
     Findings findings;
     find_safeguard_events(bench.member.row, bench.api->core().time_ms() + hours * 3'600'000,

@@ -8,7 +8,7 @@
 namespace sp::mgmt::test {
 
 struct TokenBench : StateBench {
-  explicit TokenBench(Access access = {}) : StateBench(9, std::move(access)) {
+  explicit TokenBench(Access access = {}) : StateBench(feature_level_least, std::move(access)) {
     member.changed = [this] {
       api->follow_names({});
       api->map_changed();

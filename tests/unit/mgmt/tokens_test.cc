@@ -47,10 +47,6 @@ TEST_CASE("a token that makes no sense is not created") {
           "invalidParam");
   CHECK(bench.outcome(bench.first, "POST SpTokenCreate", "{'name':'local','role':'admin'}") ==
         "invalidParam");
-  StateBench older(8);
-  CHECK(older.error("POST", "SpTokenCreate", R"({"name":"a","role":"admin"})") ==
-        "operationRefused");
-  CHECK(older.data("GET", "SpWhoAmI")["name"].text_or_empty() == "first");
 }
 
 TEST_CASE("a token is bound to its networks and to TLS") {

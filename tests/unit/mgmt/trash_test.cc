@@ -14,7 +14,6 @@ namespace {
 
 struct TrashBench : Bench {
   TrashBench() {
-    member.row.cluster.feature_level = map::level_of_trash;
     ApiOptions options{{ServiceKind::mgmt, 1, 1}, "secret-token", 7, stored};
     options.keep_deleted = 1h;
     api = Api::make(host.host(), member, std::move(options));
@@ -86,9 +85,6 @@ TEST_CASE("what is deleted for good is gone, also out of the trash") {
   bench.data("POST", "SnapshotDelete/" + id, R"({"now":true})");
   bench.data("POST", "VolumeDelete/a", R"({"now":true})");
   CHECK(bench.names("SpVolumesDeleted").empty());
-  bench.member.row.cluster.feature_level = map::level_of_trash - 1;
-  bench.data("POST", "VolumeDelete/beta");
-  CHECK(bench.member.commands.back().is<map::DeleteVolume>());
 }
 
 TEST_CASE("deleted volumes go when their time is over, by the time of the cluster") {

@@ -118,14 +118,14 @@ TEST_CASE("the effective configuration reads back as itself") {
   CHECK(contains(shown, "table_memory = \"67108864\""));
 }
 
-TEST_CASE("direct_writes and local_reads are shown only where they are not the default") {
+TEST_CASE("direct_writes and local_reads are shown as they are given") {
   const auto with = [](const std::string& line) {
     return parse_config(std::string(three_nodes) + "\n[host]\n" + line, "sp.toml");
   };
   const auto usual = with("direct_writes = 'auto'\nlocal_reads = true");
   REQUIRE(usual.ok());
   CHECK(show_config(*usual) == show_config(*with("")));
-  CHECK_FALSE(contains(show_config(*usual), "local_reads"));
+  CHECK(contains(show_config(*usual), "direct_writes = \"auto\"\nlocal_reads = true"));
   CHECK(usual->host->shortcuts.direct_writes == DirectWrites::automatic);
   CHECK(with("direct_writes = true")->host->shortcuts.direct_writes == DirectWrites::on);
   CHECK(with("direct_writes = false")->host->shortcuts.direct_writes == DirectWrites::off);

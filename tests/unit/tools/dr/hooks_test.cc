@@ -108,7 +108,7 @@ TEST_CASE("the calls of one step share a cache, and the next step has an empty o
     CHECK_EQ(folder.codes(3, "echo >>$SP_DR_CACHE; exit $(wc -l <$SP_DR_CACHE)"), "123");
 }
 
-TEST_CASE("the file of a hook tells why it cannot run, and which interface it has") {
+TEST_CASE("the file of a hook tells why it cannot run, and whether it has the interface") {
   const HookFolder folder;
   const std::string path = folder.path + "/vm";
   const auto fault = [&](const char* text) {
@@ -122,9 +122,10 @@ TEST_CASE("the file of a hook tells why it cannot run, and which interface it ha
   std::filesystem::permissions(path, std::filesystem::perms::owner_all);
   CHECK_EQ(fault("#!/bin/sh\r\n"), "convert the ends of its lines from CRLF to LF");
   CHECK_EQ(fault("#! /no/shell -e\n"), "install /no/shell, which its first line names");
-  CHECK_EQ(sites::interface_of_hook(path), 1);
+  CHECK(sites::check_hook_interface(path).error().code() == Code::invalid);
+  CHECK(sites::check_hook_interface(path + "-of-another-computer").ok());
   CHECK_EQ(fault("#!/bin/sh -e\n# sp-dr-hook: 2\n"), "");
-  CHECK_EQ(sites::interface_of_hook(path), 2);
+  CHECK(sites::check_hook_interface(path).ok());
   CHECK_EQ(sites::at_once_of_hook(path), 1);
   for (const auto& [words, count] : {std::pair{"8", 8}, {"0", 1}, {"many", 1}, {"5000", 1000}}) {
     std::ofstream(path) << "#!/bin/sh\n# sp-dr-at-once: " << words << "\n";

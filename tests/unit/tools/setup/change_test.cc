@@ -24,7 +24,6 @@ std::vector<std::string> paths_of(const ConfigText& file, NodeId node, uint8_t s
 struct FourNodes {
   FourNodes() {
     std::string facts;
-    view.summary.cluster.feature_level = 11;
     for (NodeId id = 1; id <= 4; ++id) {
       facts += fmt::format("node n{0} 10.0.0.{0} 2\ndrive /a /a 1 ssd\ndrive /b /b 1 ssd\n", id);
       const std::string key = std::to_string(id);
@@ -80,13 +79,11 @@ TEST_CASE_FIXTURE(FourNodes, "a new drive may have the path of a dead one, and k
   }
 }
 
-TEST_CASE_FIXTURE(FourNodes, "a server ends with its last disk, if the feature level allows it") {
+TEST_CASE_FIXTURE(FourNodes, "a server ends with its last disk") {
   const auto plan = plan_disk_removal(file, view, {401, 402});
   CHECK(has_text(plan, "end 4 1\n"));
   CHECK(plan->final_file->config().nodes.at(4).servers.empty());
   CHECK(has_text(plan_disk_removal(file, view, {409}), "does not exist"));
-  view.summary.cluster.feature_level = 10;
-  CHECK(has_text(plan_disk_removal(file, view, {401, 402}), "needs feature level 11"));
 }
 
 TEST_CASE_FIXTURE(FourNodes, "disks spread over more servers, and gather again") {
