@@ -132,6 +132,19 @@ Result<ClusterUse> view_use(cli::Remote& remote) {
   return api::decode<ClusterUse>(api::Value(std::move(answers)));
 }
 
+Status check_can_be_managed(const api::Value& status) {
+  const api::Value& cluster = status["cluster"];
+  if (!cluster["quorum"].boolean_or_false())
+    return Error(Code::unreachable, "the cluster has no quorum. See sp-recovery(7)");
+  const int64_t level = cluster["featureLevel"].integer_or_zero();
+  if (level >= feature_level_least) return {};
+  return Error(Code::refused,
+               fmt::format("the cluster runs with feature level {0}, and this release needs {1}; "
+                           "nothing was changed. First install release 0.4.0 on all computers, and "
+                           "run 'sp-node raise-level {1}'. See OLDER CLUSTERS in sp-upgrade(7)",
+                           level, feature_level_least));
+}
+
 Result<ClusterView> view_cluster(cli::Remote& remote) {
   api::Value::Object answers;
   // The status comes after the services, so it knows each restart that they show.
@@ -140,15 +153,7 @@ Result<ClusterView> view_cluster(cli::Remote& remote) {
     SP_TRY(api::Value answer, remote.get(call));
     answers.emplace_back(call, std::move(answer));
   }
-  const api::Value& cluster = answers.back().second["cluster"];
-  if (!cluster["quorum"].boolean_or_false())
-    return Error(Code::unreachable, "the cluster has no quorum. See sp-recovery(7)");
-  if (const int64_t level = cluster["featureLevel"].integer_or_zero(); level < feature_level_least)
-    return Error(Code::refused,
-                 fmt::format("the cluster runs with feature level {0}, and this release needs {1}; "
-                             "nothing was changed. First install release 0.4.0 on all computers, "
-                             "and run 'sp-node raise-level {1}'. See sp-upgrade(7)",
-                             level, feature_level_least));
+  SP_CHECK(check_can_be_managed(answers.back().second));
   SP_TRY(api::Value hosts, remote.get("SpHostsList"));
   answers.emplace_back("SpHostsList", std::move(hosts));
   return api::decode<ClusterView>(api::Value(std::move(answers)));

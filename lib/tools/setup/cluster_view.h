@@ -109,7 +109,9 @@ struct ClusterUse {
 NodeId computer_of_client(const ClusterView& view, uint32_t client);
 
 // Code::unreachable without a quorum.
-// Code::refused: the cluster runs with a lower feature level than this release can work beside.
+// By an answer of SpStatus, of any release. Code::unreachable: it has no quorum. Code::refused: its
+// feature level is too low for the programs of this release.
+Status check_can_be_managed(const api::Value& status);
 Result<ClusterView> view_cluster(cli::Remote& remote);
 Result<ClusterUse> view_use(cli::Remote& remote);
 

@@ -1,5 +1,6 @@
 // The plans by which disks, servers and nodes leave or return, also when they are repeated.
 #include "tools/setup/change.h"
+#include "platform/base/versions.h"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -77,6 +78,18 @@ TEST_CASE_FIXTURE(FourNodes, "a new drive may have the path of a dead one, and k
     CHECK(paths_of(*plan->final_file, 2) == std::vector<std::string>{"/a", "/b"});
     file = plan->file;
   }
+}
+
+TEST_CASE("a running cluster below the floor is refused, with the release to install first") {
+  const auto check = [](uint32_t level, bool quorum = true) {
+    return check_can_be_managed(*api::parse_json(
+        fmt::format(R"({{"cluster":{{"quorum":{},"featureLevel":{}}}}})", quorum, level)));
+  };
+  CHECK(check(feature_level_least).ok());
+  const Error refusal = check(feature_level_least - 1).error();
+  CHECK(refusal.code() == Code::refused);
+  CHECK_NE(refusal.message().find("install release 0.4.0"), std::string::npos);
+  CHECK(check(0, false).error().code() == Code::unreachable);
 }
 
 TEST_CASE_FIXTURE(FourNodes, "a server ends with its last disk") {
