@@ -63,7 +63,7 @@ int main(int argc, char** argv) {
     const std::string text = cli::health_text(*status, remote.output);
     if (!quiet) std::fwrite(text.data(), 1, text.size(), stdout);
     if (wait.empty()) return cli::health_exit_code(*status);
-    return cli::is_settled(remote, *status) ? int{cli::exit_done} : int{cli::exit_timed_out};
+    return cli::is_settled(*status) ? int{cli::exit_done} : int{cli::exit_timed_out};
   });
   return options.execute(argc, argv);
 }

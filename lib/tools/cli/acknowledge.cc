@@ -33,7 +33,7 @@ int acknowledge(Remote& remote, const std::string& code, std::chrono::millisecon
   return remote.told(answer, done);
 }
 
-bool is_settled(Remote& remote, const api::Value& status) {
+bool is_settled(const api::Value& status) {
   const int code = health_exit_code(status);
   if (code != exit_transient) return code == exit_done;
   std::vector<std::string> codes;

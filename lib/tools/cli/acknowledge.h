@@ -12,6 +12,6 @@ int acknowledge(Remote& remote, const std::string& code, std::chrono::millisecon
 
 // Whether this answer of SpStatus leaves nothing to wait for: all its warnings are acknowledged, or
 // are of templates that an administrator has set to take writes with one copy.
-bool is_settled(Remote& remote, const api::Value& status);
+bool is_settled(const api::Value& status);
 
 }  // namespace sp::cli

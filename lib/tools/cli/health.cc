@@ -126,7 +126,7 @@ Result<api::Value> poll_health(Remote& remote, bool with_progress) {
   const auto deadline = std::chrono::steady_clock::now() + remote.timeout;
   while (true) {
     auto status = remote.get("SpStatus");
-    const bool healthy = status.ok() && is_settled(remote, *status);
+    const bool healthy = status.ok() && is_settled(*status);
     if (healthy || std::chrono::steady_clock::now() >= deadline) return status;
     if (with_progress && status.ok())
       show_progress(fmt::format("{}; tasks: {}; disk sets: {}",
