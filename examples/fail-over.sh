@@ -31,7 +31,7 @@ for site in berlin rome; do
   mkdir "$dir/$site/via" "$dir/$site/dr"
   printf '#!/bin/sh\nSP_CONFIG="%s" exec sp-replicate serve %s\n' "$dir/${other[$site]}/sp.toml" $site >"$dir/$site/via/link"
   # shellcheck disable=SC2016 # for the hook
-  printf '#!/bin/sh\necho "the hook in %s: $*"\n' $site >"$dir/$site/dr/vm"
+  printf '#!/bin/sh\n# sp-dr-hook: 2\necho "the hook in %s: $*"\n' $site >"$dir/$site/dr/vm"
   chmod +x "$dir/$site/via/link" "$dir/$site/dr/vm"
 done
 
@@ -78,7 +78,9 @@ quietly berlin sp-status --wait healthy >/dev/null
 if at berlin sp-dr gate shop; then exit 1; fi
 at berlin sp-dr rejoin shop --yes
 
-say "Home again. Only what was written in Rome travels."
+say "Home again. Berlin tries its hook first. Only what was written in Rome travels."
+at rome sp-replicate run
+at berlin sp-dr check shop
 at rome sp-dr switch shop --to berlin --yes
 at berlin sp-dr switch shop --to berlin --yes
 at berlin sp-dr gate shop

@@ -51,7 +51,7 @@ pack() { # package
     printf 'Installed-Size: %s\nSection: admin\nPriority: optional\n' "$(du -sk --apparent-size "$root" | cut -f1)"
     sed "s/@LIBRARIES@/${depends//\//\\/}/; s/@VERSION@/$version/" "packaging/$1.control"
   } >"$root/DEBIAN/control"
-  for script in postinst prerm postrm; do
+  for script in preinst postinst prerm postrm; do
     if [ -e "packaging/$1.$script" ]; then install -m 755 "packaging/$1.$script" "$root/DEBIAN/$script"; fi
   done
   (cd "$root" && if [ -d etc ]; then find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles; fi)

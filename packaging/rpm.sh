@@ -44,7 +44,7 @@ for package in sp sp-compat sp-csi; do
   list_files "$package" >"$stage/$package.files"
   sed -n 's/^ \.\?//p' "packaging/$package.control" >"$stage/$package.description"
 done
-for script in packaging/sp*.{postinst,prerm,postrm}; do sed '1d; s/%/%%/g' "$script" >"$stage/${script##*/}"; done
+for script in packaging/sp*.{preinst,postinst,prerm,postrm}; do sed '1d; s/%/%%/g' "$script" >"$stage/${script##*/}"; done
 
 rpmbuild -bb --quiet --define "_topdir $stage/rpm" --define "_dbpath $stage/rpm/db" --define "_tmppath $stage/rpm" --define "_sourcedir $stage" \
   --define '_buildhost packages.invalid' --define "_binary_payload $payload" --define "sp_version $version" \

@@ -20,6 +20,7 @@ Packager: %{sp_maintainer}
 Requires: systemd, iproute, acl
 # Every Debian system has these.
 Requires: coreutils, diffutils, findutils, gawk, grep, gzip, hostname, sed, tar, util-linux
+Requires(pre): coreutils, sed
 Requires(post): systemd, coreutils, gawk, grep, sed
 Requires(preun): systemd, coreutils, sed
 Requires(postun): systemd, coreutils
@@ -56,8 +57,13 @@ Requires(postun): systemd, coreutils
 mkdir -p "%{buildroot}"
 cp -al "%{_sourcedir}"/sp/. "%{_sourcedir}"/sp-compat/. "%{_sourcedir}"/sp-csi/. "%{buildroot}"
 
-%post
+%pre
 # The scripts take the arguments of dpkg. rpm gives the number of versions that will be installed.
+[ "$1" -gt 1 ] || exit 0
+set -- upgrade
+%include %{_sourcedir}/sp.preinst
+
+%post
 if [ "$1" -gt 1 ]; then set -- configure earlier; else set -- configure ''; fi
 %include %{_sourcedir}/sp.postinst
 

@@ -17,6 +17,7 @@ sp-volume update db --tag vc-policy=gold >/dev/null
 for ((n = 1; n <= others; ++n)); do sp-volume create "v$n" --template demo --size 16M --tag vc-policy=gold --tag app=rest >/dev/null; done
 cat >there/dr/vm <<END
 #!/bin/sh
+# sp-dr-hook: 2
 # sp-dr-at-once: 40
 [ "\$SP_DR_GROUP" = db ] || exec sleep $hook_s
 [ "\$1" = start ] || exit 0

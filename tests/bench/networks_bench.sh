@@ -4,7 +4,7 @@
 #   faults  a wrong MTU, loss and changed bytes at one port, with two networks
 #   flaps   a link is lost five times
 #   loss    one of two networks loses 1 % of the packets, TURNS (7) times
-#   single  a wrong MTU and loss on the only network; also works with the programs of 0.1.0
+#   single  a wrong MTU and loss on the only network
 #   spread  six servers and six clients: how the bytes spread, and the throughput at RATE (1gbit) for each port
 #   calm    moves in CALM_SECONDS (600) of full load, and while a server is stopped
 # KIND=routed puts a router in place of each switch. With TLS=1 the data is encrypted.
@@ -151,7 +151,6 @@ part_single() {
   fault 'net1-*' 'numgen random mod 100 < 1 drop'
   read -r p99 hit < <(load 2s 15s)
   row "1 % loss on the only network: p99, longest request" "$p99 us, $hit ms"
-  sp-node networks >/dev/null 2>&1 || return 0 # 0.1.0 would hang in the next step
   start_afresh
   read -r _ hit < <(load_and_fault 6s net1-3 'meta length > 1514 drop')
   row "the only network drops large packets at one node: longest request" "$hit ms"

@@ -56,7 +56,7 @@ query() { rpm --dbpath "$BATS_TEST_TMPDIR" -qp "$@"; }
 
 @test "the RPMs have each line of the scripts of the Debian packages, and own no folder of the system" {
   query --scripts ./*.rpm >scripts
-  run grep -hvxFf scripts "$SP_SOURCE"/packaging/sp*.{postinst,prerm,postrm}
+  run grep -hvxFf scripts "$SP_SOURCE"/packaging/sp*.{preinst,postinst,prerm,postrm}
   assert_equal "$(sort -u <<<"$output")" '#!/bin/sh'
   run grep -vE 'sp|storpool' <(query --list ./*.rpm)
   assert_output ""

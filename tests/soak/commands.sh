@@ -22,13 +22,13 @@ build_release() { # commit, folder
   mkdir -p "$2"
   git archive "$1" | tar -x -C "$2"
   cmake -S "$2" -B "$2/build" -G Ninja -DCMAKE_BUILD_TYPE=Release >/dev/null
-  # Not every release has a target for all programs. No test uses an old simulator.
+  # No test uses an old simulator.
   # shellcheck disable=SC2046 # one word each
   tests/style/compile.sh "$2/build" $(basename -s .cc "$2"/cmd/*.cc | grep -E '^(sp-|storpool)' | grep -vx sp-sim)
   touch "$2/built"
 }
 
-# Runs a test with OLD set to the programs of an earlier release.
+# Runs a test with OLD set to the programs of a release.
 with_release() { # commit, command...
   local folder=$BUILD/soak/release-$1
   if ! git cat-file -e "$1^{commit}" 2>/dev/null; then

@@ -9,7 +9,7 @@
 #   CHECKS=FILE     another table
 # These change the checks, but not their estimates: SEEDS (1000), FIRST (a random seed), FAULTS
 # (60), SECONDS_LOAD (60), SNAPSHOTS (60), MINUTES (120, of "memory"), TIME (180 seconds for each
-# fuzz target), JOBS, and OLD (a folder with the programs of an earlier release).
+# fuzz target), JOBS, and OLD (a folder with the programs of the previous release).
 # Exit codes: 0 no check failed, 1 a check failed, 2 wrong usage, 128 + N stopped by signal N.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

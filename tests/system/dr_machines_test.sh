@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # dr_machines_test.sh: how sp-dr calls a `vm` hook, between two clusters of real processes: in parallel, not for machines that were off, and after a trial at the
-# destination. The hook exists in both interfaces. Needs root and a FUSE device.
+# destination. Needs root and a FUSE device.
 # shellcheck disable=SC1091,SC2154 # what two_sites.sh sets
 set -euo pipefail
 . "$(dirname "$0")/two_sites.sh"
@@ -13,6 +13,8 @@ called() { grep -c "^$1" calls || true; }
 # A machine runs while SITE/on has a file of its name. SITE/fails-ACTION-NAME makes a call fail. With the file `meet`, a call ends only when its whole group has come.
 cat >hook <<END
 #!/usr/bin/env bash
+# sp-dr-hook: 2
+# sp-dr-at-once: 2
 set -e
 cd "$dir"
 END
@@ -26,25 +28,18 @@ if [ -e meet ] && [[ $1 = start || $1 = stop ]]; then
 fi
 case $1 in
   start)
-    [[ -z $modern || ! $SP_DR_WAS =~ off|detached ]] || exit 90
+    [[ ! $SP_DR_WAS =~ off|detached ]] || exit 90
     sp-attach "$4" >/dev/null
     touch "$site/on/$name"
     ;;
-  check) [ -e "$site/on/$name" ] || exit "${modern:-1}" ;;
+  check) [ -e "$site/on/$name" ] || exit 90 ;;
   stop)
     rm -f "$site/on/$name"
     sp-attach --detach "$4" >/dev/null
     ;;
-  ready) [ -n "$modern" ] ;;
 esac
 END
-install_hook() { # interface
-  local site
-  for site in here there; do
-    if [ "$1" = 2 ]; then sed '1a # sp-dr-hook: 2\n# sp-dr-at-once: 2\nmodern=90' hook; else sed '1a # sp-dr-at-once: 2\nmodern=' hook; fi >$site/dr/vm
-    chmod +x $site/dr/vm
-  done
-}
+install_hook() { install hook here/dr/vm && install hook there/dr/vm; }
 set_plan() { # more lines
   local site
   for site in here there; do
@@ -56,7 +51,7 @@ by_hand() { SP_DR_WAS='' "$1" "$1/dr/vm" "$2" real - "$3"; } # site, action, nam
 all='db1 db2 web1 web2' but_db2='db1 web1 web2'
 
 mkdir {here,there}/{dr,on}
-install_hook 1
+install_hook
 set_plan
 for name in $all; do
   sp-volume create "$name" --template demo --size 4M --tag vc-policy=gold >/dev/null
@@ -83,7 +78,7 @@ is_serial
 set_plan
 sed -i /sp-dr-at-once/d there/dr/vm
 is_serial
-install_hook 1
+install_hook
 
 echo "== a call that fails ends no other one"
 touch there/fails-start-db1
@@ -104,6 +99,7 @@ is_refused() {
   says "$1"
   same "$(state here) $(called stop)" "running 0" "after a refusal"
 }
+expect 4 there sp-dr check shop
 expect 0 sp-dr switch shop --to rome --dry-run
 says "the last test has failed"
 expect 0 there sp-dr test shop
@@ -111,19 +107,27 @@ chmod -x there/dr/vm
 is_refused "chmod +x"
 chmod +x there/dr/vm
 
-echo "== a hook of the first interface gets no new call, and does not start what was off"
+echo "== a hook that does not declare its interface is refused early, and not in a test"
+sed -i /sp-dr-hook/d there/dr/vm
+printf '%s\n' '[plan:p]' 'sites = berlin rome' 'group.g = vmid=1' 'vm = vm' | expect 2 there sp-dr set p -
+says "sp-dr-hook: 2"
+expect 4 there sp-dr check shop
+says "sp-dr-hook: 2"
+is_refused "sp-dr-hook: 2"
+expect 0 there sp-dr test shop
+install_hook
+
+echo "== a switch does not start what was off"
 by_hand here stop db2
 touch here/fails-check-web1 # it is attached, so it may only be ill
-: >calls
 expect 0 there sp-dr check shop
 expect 0 sp-dr switch shop --to rome --yes
 expect 0 there sp-dr switch shop --to rome --yes
 says "was off, and stays off"
-same "$(running here), $(running there), $(state there), $(called ready)" ", $but_db2, running, 0" "after a switch"
+same "$(running here), $(running there), $(state there)" ", $but_db2, running" "after a switch"
 rm here/fails-check-web1
 
-echo "== a hook of the second interface is tried at the destination"
-install_hook 2
+echo "== the hook is tried at the destination"
 expect 5 there sp-dr switch shop --yes
 says "run 'sp-dr check shop' there"
 touch here/fails-ready-web2

@@ -31,7 +31,7 @@ in_steps() { # here|there, most, arguments of sp-dr...
 
 for site in here there; do
   mkdir $site/dr
-  printf '#!/bin/sh\necho "$1:$2:$SP_DR_GROUP:$(shift 3; echo "$@" | tr " " "\\n" | sort | paste -sd,)" >>%s/hooks.log\n[ ! -e "%s/fails-$1" ]\n' "$dir" "$dir" >$site/dr/vm
+  printf '#!/bin/sh\n# sp-dr-hook: 2\n[ "$1" != ready ] || exit 0\necho "$1:$2:$SP_DR_GROUP:$(shift 3; echo "$@" | tr " " "\\n" | sort | paste -sd,)" >>%s/hooks.log\n[ ! -e "%s/fails-$1" ]\n' "$dir" "$dir" >$site/dr/vm
   printf '#!/bin/sh\n[ "$*" = "shop berlin" ] && [ -e %s/is-off ]\n' "$dir" >$site/dr/off
   chmod +x $site/dr/*
   printf '[plan:shop]\nsites = berlin rome\nstart = db web\ngroup.web = volume:web\ngroup.db = tag:app=shop\nvm = vm\nfence = off\ntest-every = 1d\n' |

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # hardening_test.sh: the steps of sp-security(7), under a verifying load. After each step, the calls of a cloud driver must work in plain HTTP.
 # Before the steps, a marked block, a token and a CHAP secret are found in a packet capture, and the block and the secret in files. Afterwards they are not.
-#   OLD=FOLDER       the programs of an earlier release create the cluster, which is upgraded first (as for rolling_upgrade.sh)
+#   OLD=FOLDER       the programs of the previous release create the cluster, which is upgraded first (as for rolling_upgrade.sh)
 #   DRIVERS=PROGRAM  also runs this after each step, with SP_API_HTTP_HOST, SP_API_HTTP_PORT and SP_AUTH_TOKEN: for the code of real drivers
 # Needs root and tcpdump.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh and upgrades.sh set and use
@@ -69,8 +69,8 @@ seq -f 'MARKED-block %4082g' 64 >"$dir/marked"
 echo MARKED-chap-first >"$dir/secret"
 sp-target add-host "$host" --user db --secret-file "$dir/secret" >/dev/null
 capture
-# Between two services of this release, only the data and the drivers' requests are in clear text.
-expect_found "block ${old_programs:+chap }token" "block chap"
+# Between two services, only the data and the drivers' requests are in clear text.
+expect_found "block token" "block chap"
 still_works "at the start"
 
 if [ -n "$old_programs" ]; then

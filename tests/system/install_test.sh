@@ -3,7 +3,7 @@
 # mounted volume, over an upgrade under that mount, to a removal that keeps the data. lintian judges the packages first.
 #   install_test.sh [FOLDER of the packages]     without it they are made of $BUILD
 # Needs root, and apt's sources. SP_TEST_DEBIAN=FOLDER keeps the fresh system for the next run.
-# install_users.sh has the steps about service users, encryption and sites. SP_TEST_OLD_PACKAGE=FILE adds an upgrade from that package of 0.1.0.
+# install_users.sh has the steps about service users, encryption and sites.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 "$root/packaging/deps.sh" mmdebstrap systemd-container lintian
@@ -124,7 +124,6 @@ data_are_there
 
 test_encrypted
 test_other_paths_and_sites
-[ -z "${SP_TEST_OLD_PACKAGE:-}" ] || test_upgrade_from "$SP_TEST_OLD_PACKAGE"
 
 step "a new cluster with two networks"
 fresh_systems 1 2 3

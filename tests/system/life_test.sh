@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# The life of a cluster with sp-setup, on five systems with systemd and ssh, under a verifying load. An earlier release creates the cluster.
+# The life of a cluster with sp-setup, on five systems with systemd and ssh, under a verifying load. The previous release creates the cluster.
 # The commands of sp-upgrade(7) and sp-install(7) upgrade, harden and extend it. Each is killed after every step, and repeated.
 #   OLD=BUILD_FOLDER life_test.sh     OLD lies in the source tree of that release. Needs root, and apt's sources.
 # shellcheck disable=SC2016,SC2154 # `on` expands its words; what booted_systems.sh sets
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
-old=$(cd "${OLD:?name the build folder of an earlier release}" && pwd)
+old=$(cd "${OLD:?name the build folder of the previous release}" && pwd)
 "$root/packaging/deps.sh" mmdebstrap systemd-container
 # shellcheck source=tests/system/booted_systems.sh
 . "$root/tests/system/booted_systems.sh"
@@ -17,13 +17,13 @@ command_of() { lines_of "$1" | sed -n "$2s/^[a-z]*# *//p"; } # section, line
 version_on() { on "$1" 'dpkg-query -W -f "\${Version}\n" sp sp-compat 2>/dev/null' | xargs; }
 
 make_packages() {
-  VERSION=0.2.0+1 BUILD=$old OUT=$dir/old COMPRESS=none "$old/../packaging/deb.sh"
+  VERSION=0.4.0+1 BUILD=$old OUT=$dir/old COMPRESS=none "$old/../packaging/deb.sh"
   VERSION=9+2 OUT=$dir/packages COMPRESS=none "$root/packaging/deb.sh"
   make_debian
 }
 
 create_old_cluster() {
-  step "an encrypted cluster of the earlier release, with a cloud driver"
+  step "an encrypted cluster of the previous release, with a cloud driver"
   ssh-keygen -q -t ed25519 -N '' -f "$dir/id"
   fresh_systems 1 2 3 4 5
   for node in 1 2 3; do cp -r "$dir/old" "$dir/root$node/root/"; done

@@ -1,16 +1,14 @@
 #!/usr/bin/env bash
-# OLD=FOLDER rolling_upgrade.sh: the upgrade of sp-upgrade(7) with real programs of an earlier release, under a load that verifies. `make soak OLD=FOLDER` runs it.
+# OLD=FOLDER rolling_upgrade.sh: the upgrade of sp-upgrade(7) with real programs of the previous release, under a load that verifies. `make soak OLD=FOLDER` runs it.
 # FOLDER has these programs, or has them in bin: sp-beacon, sp-serve, sp-mgmt, sp-block, sp-attach, sp-disk-init, sp-disk-check, sp-status, sp-disk,
 # sp-placement, sp-template, sp-volume and sp-snap.
 #
 # The old programs make a cluster of four nodes, with copies and stripes. One node after the other gets the new programs, then the old ones again, then the
-# new ones. Until then the disks keep their format. At last the feature level is raised, and the servers raise their disks.
-# A node has direct_writes while it has the new programs. The client is an old one until node 1 gets them for the second time, so a new client with that
-# setting meets old servers, and still runs when the level is raised.
-# Then the nodes get a second network, which takes over from the first one.
+# new ones. The client is an old one until node 1 gets them for the second time, so a new client meets old servers, and still runs when the feature level is
+# raised. Then the nodes get a second network, which takes over from the first one.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh and upgrades.sh set and use
 set -euo pipefail
-old_programs=$(realpath -m "${OLD:?name the folder of the programs of an earlier release: OLD=FOLDER}")
+old_programs=$(realpath -m "${OLD:?name the folder of the programs of the previous release: OLD=FOLDER}")
 [ ! -d "$old_programs/bin" ] || old_programs=$old_programs/bin
 for program in sp-{beacon,serve,mgmt,block,attach,disk-init,disk-check,status,disk,placement,template,volume,snap}; do
   [ -x "$old_programs/$program" ] || { echo "OLD: there is no $program in $old_programs" >&2 && exit 2; }
@@ -26,12 +24,6 @@ replace() { # node, folder of programs
   local server
   looks=2400 wait_for "sp-node check-stop $1 >/dev/null 2>&1"
   cluster stop "$1"
-  # All nodes have one sp.toml, and an old program does not start while any node has the key.
-  if [ "$2" = "$new_programs" ]; then
-    sed -i "/^\[node\.$1\]$/a direct_writes = true" "$SP_CONFIG"
-  else
-    sed -i '/^direct_writes = /d' "$SP_CONFIG"
-  fi
   with "$2" cluster start "$1"
   healthy
   server=$(cat "$dir/cluster/run/serve$1.pid")
@@ -72,7 +64,7 @@ fill() {
 with "$old_programs" fill
 disks=("$dir"/cluster/disks/*)
 old_level=$(level) old_minor=$(minors "${disks[@]}") steps_done=0
-[ "$("$old_programs/sp-serve" --version)" != "$(sp-serve --version)" ] || fail "the programs of OLD have this version: name those of an earlier release"
+[ "$("$old_programs/sp-serve" --version)" != "$(sp-serve --version)" ] || fail "the programs of OLD have this version: name those of the previous release"
 
 replace_all "$new_programs" new
 replace_all "$old_programs" old
@@ -103,3 +95,15 @@ if [ "$old_minor" != "$newest_minor" ] && "$old_programs/sp-disk-check" "${disks
   fail "the old programs take a raised disk for one of theirs"
 fi
 echo "from level $old_level to $newest_level, disks from 1.$old_minor to 1.$newest_minor: whole, after $(written) writes"
+
+# The old programs run a cluster whose level was never raised. Each job of sp-setup begins with this question.
+port=28800 # is part of what that cluster knows
+unpack "$root/tests/data/cluster-level-8.tar.xz"
+with "$old_programs" cluster start all
+with "$old_programs" healthy
+code=0
+sp-setup-plan order >"$dir/order.log" 2>&1 || code=$?
+[[ $code = 5 && $(<"$dir/order.log") = *'First install release'* ]] || fail "sp-setup does not refuse a cluster below the floor"
+wait_for 'with "$old_programs" sp-node raise-level "$old_level" >"$dir/raise.log" 2>&1'
+wait_for 'sp-setup-plan order >"$dir/order.log" 2>&1'
+echo "sp-setup refuses a running cluster at level 8, and takes it at level $old_level"

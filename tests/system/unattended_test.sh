@@ -66,7 +66,7 @@ lose_point() { sp-snap delete "db@vc-$slot" --now --yes; }
 plan_exists() {
   [ ! -e there/dr ] || return 0
   for site in here there; do
-    install -D -m 755 /dev/stdin $site/dr/vm <<<'#!/bin/sh'
+    install -D -m 755 /dev/stdin $site/dr/vm <<<$'#!/bin/sh\n# sp-dr-hook: 2'
     printf '[plan:shop]\nsites = berlin rome\nstart = db\ngroup.db = volume:db\nvm = vm\n' | SP_CONFIG=$dir/$site/sp.toml sp-dr set shop -
   done
   take

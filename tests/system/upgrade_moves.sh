@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# OLD=FOLDER upgrade_moves.sh: moves across an upgrade, and a system with members of two versions. FOLDER has the programs of version 0.2.0 or later, or has them in bin.
+# OLD=FOLDER upgrade_moves.sh: moves across an upgrade, and a system with members of two versions. FOLDER has the programs of the previous release, or has them in bin.
 #
 # The old programs begin moves to a template and between two members, and copy a part. The moves must end with the right content after both members are upgraded,
 # and after only one is. Members of both versions then route calls and move a volume in both directions. The feature level stays that of the old programs.

@@ -409,7 +409,7 @@ groups:
         labels: {severity: warning, source: management}
         annotations:
           summary: 'a node does not use the addresses of its sp.toml'
-          when: 'A node has refused its new addresses, or the feature level is too low for several networks.'
+          when: 'A node has refused its new addresses.'
           fix: 'sp-status'
           see: 'NETWORK-SETUP'
       - alert: QuorumThin
