@@ -287,7 +287,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-usage templates") printf '%s\n' --help ;;
     "sp-vcctl ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-vcctl config") printf '%s\n' --dry-run --force --help '--if-version=N' ;;
-    "sp-vcctl status") printf '%s\n' --help --multicluster ;;
+    "sp-vcctl status") printf '%s\n' --help ;;
     "sp-vcctl plan") printf '%s\n' '--days=N' --help ;;
     "sp-vcctl run") printf '%s\n' --dry-run --help --if-active --yes ;;
     "sp-vcctl tier") printf '%s\n' --dry-run --help --if-active ;;

@@ -1,9 +1,10 @@
 // The plans by which disks, servers and nodes leave or return, also when they are repeated.
 #include "tools/setup/change.h"
-#include "platform/base/versions.h"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
+
+#include "platform/base/versions.h"
 
 namespace sp::setup {
 namespace {
