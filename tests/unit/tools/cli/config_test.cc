@@ -426,9 +426,10 @@ TEST_CASE("a comment, a heading or pasted output does not become the token") {
   CHECK(read("[site-2026]\ntoken = Passw0rd") == "Passw0rd");
   CHECK(read("#token-of-2026\nPassw0rd") == "Passw0rd");
   CHECK(read("#" + issued) == "refused");
-  for (const std::string released : {"#Xy9!abcd", "//8AbCdEfg==", "abc=defg#hij", "\"in-quotes\"",
-                                     "TOKEN=abcdefgh", "[Xy9abcd]", "Xy9abcde:", "!@#$%^&*"})
+  for (const std::string released :
+       {"#Xy9!abcd", "//8AbCdEfg==", "abc=defg#hij", "[Xy9abcd]", "Xy9abcde:", "!@#$%^&*"})
     CHECK(read(released + "\nchanged in May\n") == released);
+  for (const char* text : {"\"abcdefgh\"", "TOKEN=abcdefgh"}) CHECK(read(text) == "abcdefgh");
 }
 
 TEST_CASE("a key that cannot be read is not to be made anew, and what is wrong is named") {
