@@ -13,7 +13,7 @@ namespace {
 
 constexpr auto sick_before_measuring = std::chrono::seconds(50);
 constexpr auto sick_measured = std::chrono::seconds(30);
-constexpr auto sick_after_measuring = std::chrono::seconds(2);  // to ask for the status
+constexpr auto sick_after_measuring = std::chrono::seconds(12);  // to check the status
 constexpr auto sick_moment = std::chrono::seconds(4);
 constexpr auto sick_wait_max = std::chrono::seconds(10);  // the promise of sp-guarantees(7)
 constexpr double sick_share_least = 0.75;
@@ -58,10 +58,26 @@ struct SickCase {
     return {};
   }
 
-  // A slow part that nothing waits for does no harm.
   bool is_harm() const {
     if (trouble.kind == Trouble::Kind::moment) return false;
-    return trouble.kind != Trouble::Kind::slow || rate < sick_share_least * rates.well;
+    const bool drive_fails =
+        trouble.part == Trouble::Part::drive || trouble.part == Trouble::Part::journal;
+    return (drive_fails && trouble.kind != Trouble::Kind::slow) ||
+           rate < sick_share_least * rates.well;
+  }
+
+  // A status that is ok claims that the volume survives the loss of another node.
+  Status check_claim() const {
+    SP_TRY(const Health health, one.health_at(shape.sick == 1 ? 2 : 1));
+    if (!health.is_ok() || !rates.survives() || trouble.kind == Trouble::Kind::moment)
+      return one.wait(sick_after_measuring);
+    Cluster::Node& other = one.cluster.node(shape.sick == 2 ? 1 : 2);
+    one.cluster.end_node(other, Cluster::Death::silent);
+    SP_CHECK(one.wait(sick_after_measuring - std::chrono::seconds(1)));
+    if (one.take_longest_wait() >= sick_wait_max)
+      return broken("the status was ok, but the loss of another node stops the volume");
+    one.cluster.start_node(other);
+    return one.wait(std::chrono::seconds(1));
   }
 
   Status check_status(NodeId asked) const {
@@ -109,7 +125,7 @@ struct SickCase {
     SP_CHECK(check_status(shape.sick == 1 ? 2 : 1));
     // A node whose beacon is away still tells the truth. One that is cut off cannot know it.
     if (trouble.part == Trouble::Part::beacon) SP_CHECK(check_status(shape.sick));
-    SP_CHECK(one.wait(sick_after_measuring));
+    SP_CHECK(check_claim());
     one.cluster.stop_work();
     return check_return();
   }
