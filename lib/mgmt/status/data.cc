@@ -325,7 +325,11 @@ void put_waiting(Json& json, const map::Map& map, const Reports& reports, const 
   uint64_t longest_ms = 0;
   json.key("waiting").begin_array();
   for (const auto& service : reports) {
+    // A server that is down leads nothing. Its requests have gone to the new primaries.
+    const auto row = map.services.find(service.service);
+    const bool is_down = row != map.services.end() && !row->second.up;
     for (const auto& set : service.report.sets) {
+      if (is_down) break;
       json.begin_object()
           .put("where", service_text(service.service))
           .put("what", fmt::format("{} requests of disk set {}.{}", set.writes_waiting,
