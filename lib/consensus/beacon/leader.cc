@@ -106,6 +106,7 @@ void Leader::tick() {
   watch_nodes();
   keep_nodes();
   keep_members();
+  try_logs();
 }
 
 void Leader::heard(NodeId node) {

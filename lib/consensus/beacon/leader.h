@@ -184,6 +184,7 @@ class Leader {
   bool hand_over();
   // leader_stuck.cc
   void watch_log(const map::Node& node, NodeWatch& watch);
+  void try_logs();
   bool is_taken_out(NodeId node) const;
   // leader_nodes.cc
   std::optional<Verdict> admit_node_command(const Held& held, std::string& why);
@@ -240,6 +241,8 @@ class Leader {
   std::map<SetId, std::vector<Holder>> holders_;
   std::map<SetId, std::vector<Dropped>> dropped_;
   io::Instant members_changed_{INT64_MIN}, handed_over_{INT64_MIN}, put_nodes_at_{INT64_MIN};
+  raft::Index logs_tried_index_ = 0;  // the last entry, since `logs_tried_`
+  io::Instant logs_tried_;
   io::Instant level_low_since_ = host_.clock.now();
   uint64_t leave_index_ = 0;  // of the log, when a voter was first seen to leave; 0: none leaves
   ClusterClock clock_;        // goes on from one leadership to the next

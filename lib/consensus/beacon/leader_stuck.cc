@@ -12,6 +12,7 @@ namespace sp::beacon {
 namespace {
 
 constexpr auto node_stuck_after = std::chrono::seconds(3);
+constexpr auto idle_log_tried_after = std::chrono::seconds(30);
 constexpr auto stop_check_interval = std::chrono::milliseconds(500);
 
 // A node with only clients holds up nobody else.
@@ -63,6 +64,17 @@ void Leader::watch_log(const map::Node& node, NodeWatch& watch) {
   log.is_taken_out = !is_another_leaving && serves_others(map, node.id) &&
                      !SP_PLANTED_BUG(leader_keeps_stuck_node) &&
                      writes_go_on_without(map, node.id, host_.clock.wall_ms());
+}
+
+// A log that nobody writes would hide its hung or dead disk until the node is needed for a quorum.
+void Leader::try_logs() {
+  const io::Instant now = host_.clock.now();
+  const raft::Index last = consensus_.raft().last_index();
+  if (std::exchange(logs_tried_index_, last) != last) logs_tried_ = now;
+  if (now - logs_tried_ < idle_log_tried_after || consensus_.raft().commit_index() != last) return;
+  logs_tried_ = now;
+  if (!SP_PLANTED_BUG(leader_leaves_idle_logs_untried))
+    consensus_.submit(raft::Propose{++last_tag_, {}});
 }
 
 bool Leader::is_taken_out(NodeId node) const {

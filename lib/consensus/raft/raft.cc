@@ -95,7 +95,8 @@ void Raft::handle(Propose&& event) {
   if (log_.last_index() - commit_ >= options_.uncommitted_entries_max)
     return refuse(event.tag, Code::transient,
                   "too many commands wait for a majority; ask again later");
-  const Index index = append_own(EntryKind::command, std::move(event.command));
+  const EntryKind kind = event.command.empty() ? EntryKind::noop : EntryKind::command;
+  const Index index = append_own(kind, std::move(event.command));
   if (const auto origin = progress_.find(event.origin); origin != progress_.end())
     origin->second.proposed = index;
   out_.answers.push_back(
