@@ -90,6 +90,7 @@ struct SickCase {
       return wrong("says critical at full speed");
     if (rate == 0 && health.severity != "critical") return wrong("overlooks a standstill");
     for (const Finding& finding : health.findings) {
+      if (finding.code == "REQUESTS-WAIT") continue;  // it names those who wait
       if (finding.severity != "note" && !finding.nodes.empty() &&
           !finding.nodes.contains(shape.sick) && !finding.nodes.contains(shape.down) &&
           !is_far_end_blamed(finding))
