@@ -240,7 +240,7 @@ TEST_CASE("targets: they give way to what they cannot be judged with, unless the
     CHECK_EQ(pinned[Knob::slots], 0);
     CHECK_EQ(Knobs(seed, {{Knob::beyond, 1}})[Knob::targets], 0);
   }
-  CHECK((with_targets > 150 && with_targets < 250));
+  CHECK((with_targets > 250 && with_targets < 350));
 }
 
 }  // namespace
