@@ -112,7 +112,7 @@ sed -i /sp-dr-hook/d there/dr/vm
 printf '%s\n' '[plan:p]' 'sites = berlin rome' 'group.g = vmid=1' 'vm = vm' | expect 2 there sp-dr set p -
 says "sp-dr-hook: 2"
 expect 4 there sp-dr check shop
-says "sp-dr-hook: 2"
+[[ $(there sp-dr check shop 2>&1) = *"sp-dr-hook: 2"* ]] || fail "the check does not name the fault of the hook"
 is_refused "sp-dr-hook: 2"
 expect 0 there sp-dr test shop
 install_hook
