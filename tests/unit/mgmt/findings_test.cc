@@ -27,12 +27,15 @@ struct Found {
   }
 };
 
+// Without the note that each sample cluster has.
 Found look(Bench& bench) {
   const api::Value status = bench.data("GET", "SpStatus");
   Found found{status["severity"].text_or_empty(), {}};
   for (const api::Value& warning : status["warnings"].elements())
-    found.lines.push_back(warning["severity"].text_or_empty() + " " +
-                          warning["code"].text_or_empty() + " " + warning["text"].text_or_empty());
+    if (warning["code"].text_or_empty() != "NOT-HARDENED")
+      found.lines.push_back(warning["severity"].text_or_empty() + " " +
+                            warning["code"].text_or_empty() + " " +
+                            warning["text"].text_or_empty());
   return found;
 }
 

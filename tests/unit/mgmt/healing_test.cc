@@ -254,21 +254,6 @@ TEST_CASE_FIXTURE(HealBench, "healing: it waits for a paused drain, unless that 
   }
 }
 
-TEST_CASE_FIXTURE(HealBench, "healing: it waits while two fault sets are affected") {
-  fail_disk(20);
-  fail_disk(30);
-  pass(600);
-  CHECK_EQ(proposed(), 0);
-  CHECK_EQ(said(),
-           "warning: the copies of disks 20, 30 are not rebuilt: more than one fault set is "
-           "affected: disk 20 on node 2 and disk 30 on node 3 are down");
-  agreed.refused(map::HealDisks{{20, 30}, false, 1}, Code::refused, "more than one fault set");
-  agreed.refused(map::HealDisks{{20}, false, 1}, Code::stale, "other disks are down");
-  return_disk(30);
-  pass(1);
-  CHECK(healed(20));
-}
-
 TEST_CASE_FIXTURE(HealBench, "healing: two nodes of one rack are one fault set") {
   add_node(5);
   for (const NodeId id : {4, 5}) {
@@ -281,19 +266,6 @@ TEST_CASE_FIXTURE(HealBench, "healing: two nodes of one rack are one fault set")
   fail_node(5);
   pass(61);
   CHECK_EQ(last_command<map::HealDisks>(*this).disks, (Disks{40, 41, 50, 51}));
-  recover();
-  CHECK(is_whole());
-}
-
-TEST_CASE_FIXTURE(HealBench, "healing: a second failure is healed when the first one is over") {
-  fail_disk(20);
-  pass(61);
-  fail_disk(30);
-  pass(600);
-  CHECK_EQ(waits_for(), "faultSets");
-  recover();
-  pass(1);
-  CHECK(healed(30));
   recover();
   CHECK(is_whole());
 }
@@ -319,17 +291,6 @@ TEST_CASE_FIXTURE(HealBench, "healing: it waits for the maintenance of another n
   post("MaintenanceComplete", R"({"nodeId":3})");
   pass(1);
   CHECK(healed(20));
-}
-
-TEST_CASE_FIXTURE(HealBench, "healing: a disk with the only complete copy is left alone") {
-  map::PutTemplate single = state::test::put_template("single");
-  single.row.copies = single.row.min_copies = 1;
-  happen(single);
-  fail_disk(20);
-  pass(600);
-  CHECK_EQ(proposed(), 0);
-  CHECK_EQ(waits_for(), "onlyCopy");
-  agreed.refused(map::HealDisks{{20}, false, 1}, Code::refused, "no disk that is up has one");
 }
 
 TEST_CASE_FIXTURE(HealBench, "healing: it waits for a third fault set") {

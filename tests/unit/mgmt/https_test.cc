@@ -230,7 +230,7 @@ TEST_CASE("the relay tells how the request came, and keeps its rules") {
   const TlsService active(keyring_of(1, 1));
   const TlsService passive(keyring_of(2, 2), active.server->address().text());
   const wire::TrustList list = three_trusted_nodes(true);
-  passive.ask(transport_following(list), {{forward_header, "yes"}});
+  passive.ask(transport_following(list), {{rules_header, careful_rules}, {forward_header, "yes"}});
   passive.ask(nullptr, {{rules_header, driver_rules}, {first_hop_header, hop_of_root}});
   passive.ask(nullptr, {{rules_header, driver_rules}, {forward_header, "no"}});
   REQUIRE(active.seen.size() == 2);

@@ -135,6 +135,7 @@ struct MovedBench : CaringBench {
     const Value before = data("GET", "Volume/a").elements().at(0);
     row = fmt::format(R"([{{"globalId":"b.b.x","clusterId":"b","creationTimestamp":1,)"
                       R"("visibleVolumeId":1,"name":"a","templateName":"t3","size":4096,)"
+                      R"("iops":"-","bw":"-","limitType":"total",)"
                       R"("tags":{{"vc-id":"{}","vc-born":"{}"}}}}])",
                       before["globalId"].text_or_empty(),
                       before["creationTimestamp"].integer_or_zero());

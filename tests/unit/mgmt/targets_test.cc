@@ -277,7 +277,7 @@ TEST_CASE("sp-status tells how the services of a group go, one after the other")
         status["targets"]["up"].text_or_empty() + " of " + status["targets"]["all"].text_or_empty();
     for (const Value& one : status["warnings"].elements())
       if (const std::string code = one["code"].text_or_empty();
-          !code.starts_with("COPIES") && !code.starts_with("SCRUB"))
+          !code.starts_with("COPIES") && !code.starts_with("SCRUB") && code != "NOT-HARDENED")
         text += ", " + one["severity"].text_or_empty() + " " + code;
     return text;
   };
