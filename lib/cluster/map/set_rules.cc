@@ -153,6 +153,16 @@ SetEvent evict(const DiskSet& set, uint32_t epoch, DiskId disk, uint32_t min_cop
   return finish(set, std::move(next));
 }
 
+SetEvent evict_cut_off(const DiskSet& set, uint32_t epoch, DiskId disk, const DiskUp& up) {
+  if (set.acting != Disks{disk}) return evict(set, epoch, disk, 1);
+  DiskSet next = set;
+  next.acting = up_of(set.base, disk, up);
+  if (epoch != set.epoch || next.acting.empty()) return unchanged(set);
+  for (const DiskId acts : next.acting) erase(next.recovering, acts);
+  if (contains(next.target, disk)) next.recovering.push_back(disk);
+  return finish(set, std::move(next));
+}
+
 SetEvent lost_copy(const DiskSet& set, uint32_t epoch, DiskId disk, const DiskUp& up) {
   DiskSet next = set;
   erase(next.acting, disk);

@@ -68,6 +68,9 @@ SetEvent promote(const DiskSet& set, uint64_t revision, DiskId disk, uint32_t co
 // A live copy is taken out of acting (complaint of the primary, or the primary itself is evicted).
 // Refused when fewer than min_copies would act. The disk, being up and in target, recovers.
 SetEvent evict(const DiskSet& set, uint32_t epoch, DiskId disk, uint32_t min_copies);
+// The same however few act, for a copy behind a broken link (map/link_rules.h). Base stays. When it
+// was the last member, the other members of base that are up act. Refused if there is none.
+SetEvent evict_cut_off(const DiskSet& set, uint32_t epoch, DiskId disk, const DiskUp& up);
 // The primary has found that a copy of base, alive, lacks what it acknowledged: the acting ones
 // hold it. It is complete no more; being up and in target it recovers. Refused when nobody else
 // acts.

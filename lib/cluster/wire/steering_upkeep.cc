@@ -25,6 +25,7 @@ constexpr auto round_interval_max = 10s;
 constexpr uint64_t loaded_from_bytes = uint64_t{8} << 20;  // between two rounds
 // Longer than the replacement of a path takes after the peer has been stopped.
 constexpr auto failing_after = 3s;
+constexpr uint32_t segments_per_heavy_loss = 20;
 
 }  // namespace
 
@@ -198,7 +199,10 @@ WayState Steering::judge(const Slot& main, io::Instant now) const {
   if (main.finds_other_process) return WayState::twice;
   const Slot* const small = sibling_of(main);
   if (small == nullptr || small->fails_since) return WayState::down;
-  return main.has_hung && !has_trouble(*small, now) ? WayState::mtu : main.state;
+  if (!main.has_hung || has_trouble(*small, now)) return main.state;
+  // Heavy loss stalls a path too, but it does not spare small packets.
+  const io::SegmentCounts& of_small = small->line.segments;
+  return of_small.resent * segments_per_heavy_loss > of_small.sent ? WayState::loss : WayState::mtu;
 }
 
 std::vector<WayNews> Steering::ways(NodeId peer) const {

@@ -12,6 +12,7 @@
 #include "consensus/beacon/leader.h"
 #include "consensus/beacon/proposals.h"
 #include "consensus/beacon/sessions.h"
+#include "consensus/beacon/surveyor.h"
 #include "consensus/beacon/wiper.h"
 #include "platform/base/probe.h"
 #include "platform/io/beat.h"
@@ -130,7 +131,9 @@ class BeaconImpl final : public Beacon {
   void link_ready(LinkId id, const wire::Identity& peer);
   void link_message(LinkId id, Message& message);
   void link_closed(LinkId id, const Error& why);
+  void log_malformed(NodeId from, const Message& message);
   void peer_message(NodeId from, Message message);
+  void survey_message(NodeId from, const Message& message);
   void send(NodeId to, Message message);
   void take(const raft::LogEntry& entry, const Envelope* envelope, const state::Applied* applied);
   void restored();
@@ -169,6 +172,9 @@ class BeaconImpl final : public Beacon {
                             proposals_.propose(map::encode(command), false, std::move(done));
                           }};
   Wiper wiper_{host_, node_, proposals_};
+  Surveyor surveyor_{host_, links_.networks(), [this](NodeId leader, const wire::LinkRow& row) {
+                       send(leader, {MessageType::node_survey_row, 0, encode(row), {}});
+                     }};
   std::unique_ptr<Consensus> consensus_;
   std::unique_ptr<Peers> peers_;  // these two from started() on
   std::unique_ptr<Leader> leader_part_;
@@ -316,6 +322,10 @@ void BeaconImpl::send(NodeId to, Message message) {
   });
 }
 
+void BeaconImpl::log_malformed(NodeId from, const Message& message) {
+  host_.log.warning("malformed message", {{"node", from}, {"type", static_cast<int>(message.type)}});
+}
+
 void BeaconImpl::peer_message(NodeId from, Message message) {
   if (!consensus_->running()) return;
   if (from != node_ && peers_->take(from, message)) return;
@@ -325,10 +335,7 @@ void BeaconImpl::peer_message(NodeId from, Message message) {
   const raft::Member* const member = raft.config().find(from);
   const bool is_confined = links_.is_confined(from) && (member == nullptr || !member->voter);
   if (is_confined && !confined_may_send(message)) return;
-  const auto malformed = [&] {
-    host_.log.warning("malformed message",
-                      {{"node", from}, {"type", static_cast<int>(message.type)}});
-  };
+  const auto malformed = [&] { log_malformed(from, message); };
   switch (message.type) {
     case MessageType::raft: {
       auto body = raft::Message::decode(message.body);
@@ -382,6 +389,20 @@ void BeaconImpl::peer_message(NodeId from, Message message) {
     case MessageType::node_copy_note: {
       const auto note = wire::decode<wire::CopyNote>(message.body);
       return note ? sessions_.deliver_note(from, *note) : malformed();
+    }
+    default: return survey_message(from, message);
+  }
+}
+
+void BeaconImpl::survey_message(NodeId from, const Message& message) {
+  switch (message.type) {
+    case MessageType::node_survey: {
+      const auto survey = wire::decode<wire::LinkSurvey>(message.body);
+      return survey ? surveyor_.start(from, *survey) : log_malformed(from, message);
+    }
+    case MessageType::node_survey_row: {
+      auto row = wire::decode<wire::LinkRow>(message.body);
+      return row ? leader_part_->survey_row(from, std::move(*row)) : log_malformed(from, message);
     }
     default: return;  // newer beacons may say more
   }
@@ -513,6 +534,7 @@ void BeaconImpl::ask_leases(wire::NodeLeaseRequest request) {
   request.news = {host_.clock.wall_ms(), sessions_.doubles(),
                   addresses_.news(*peers_, consensus_->raft().term())};
   if (options_.add_news_of_host) options_.add_news_of_host(consensus_->state().map(), request.news);
+  request.news.hears = peers_->hears();
   const auto nodes = peers_->doubles();
   request.news.doubles.insert(request.news.doubles.end(), nodes.begin(), nodes.end());
   hosts_.add_to(request);

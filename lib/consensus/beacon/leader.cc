@@ -47,6 +47,7 @@ void Leader::end() {
   charged_ = false;
   era_ = 0;
   outage_ = {};
+  links_ = {};
   nodes_.clear();
   hosts_.clear();
   lease_end_.clear();
@@ -103,6 +104,8 @@ void Leader::tick() {
   close_cuts();
   splice_layers();
   keep_time();
+  watch_links();
+  if (!leading()) return;
   watch_nodes();
   keep_nodes();
   keep_members();
@@ -186,7 +189,9 @@ void Leader::reports_query(NodeId from, uint64_t request) {
   const auto add_service = [&](ServiceId id, const Service& service) {
     const auto age_ms =
         std::chrono::duration_cast<std::chrono::milliseconds>(now - service.reported).count();
-    add({id, service.report, static_cast<uint64_t>(age_ms)});
+    wire::ServiceReport report{id, service.report, static_cast<uint64_t>(age_ms)};
+    acquit_disks(id.node, report.report);
+    add(std::move(report));
   };
   for (const auto& [node, watch] : nodes_) {
     if (now - watch.heard < limits::node_silent_after) add(report_of_node(node, watch));

@@ -23,6 +23,7 @@
 #include "cluster/map/layer_index.h"
 #include "consensus/beacon/cluster_clock.h"
 #include "consensus/beacon/consensus.h"
+#include "consensus/beacon/link_watch.h"
 #include "consensus/beacon/peers.h"
 
 namespace sp::beacon {
@@ -48,6 +49,7 @@ class Leader {
   void forward(NodeId from, wire::ForwardCommand command);
   void lease_request(NodeId from, wire::NodeLeaseRequest request);
   void reports_query(NodeId from, uint64_t request);
+  void survey_row(NodeId from, wire::LinkRow row);
   void time_told(const wire::ClusterTime& time);    // by another one that leads
   void granted(const wire::NodeLeaseGrant& grant);  // to this node, by any leader
   // sp.toml was read again. Only the addresses of nodes change.
@@ -86,6 +88,8 @@ class Leader {
     LogWatch log;
     wire::FileSystemSpace state_dir;
     wire::StartProblem start_problem;
+    map::NodeMask hears = 0;
+    std::optional<io::Instant> missed_since{};  // another beacon hears it, and this one does not
   };
   struct LeaseAsk {
     NodeId node = 0;
@@ -98,6 +102,7 @@ class Leader {
     NodeId from = 0;
     wire::ForwardCommand forward;
     map::Command command;
+    io::Instant since;
   };
   struct Departing {  // on its way through the log: no leases for it
     NodeId node = 0;  // a whole node, or
@@ -129,6 +134,31 @@ class Leader {
     ServiceId server;
     uint64_t index = 0;
   };
+  struct Survey {
+    uint64_t number = 0;
+    map::NodeMask asked = 0;
+    std::map<ServiceId, uint64_t> start_ids;  // of the servers that are tried
+    std::map<NodeId, std::vector<wire::LinkResult>> rows;
+  };
+  struct LinkState {
+    static constexpr io::Instant long_ago{INT64_MIN / 2};
+    std::optional<Survey> survey;  // under way
+    io::Instant begun = long_ago;  // the newest survey
+    io::Instant known_since = long_ago;  // when the newest finished one began
+    // The last reason for a survey: a sign, a complaint of a service, and a need for haste.
+    io::Instant suspected = long_ago, complained = long_ago, awaited = long_ago;
+    io::Duration longest_wait{};                  // of a request, since the last survey
+    std::map<ServiceId, map::Service> newcomers;  // processes that the map may not know
+    LinkWatch watch;
+    map::LinkMatrix in_force;
+    map::NodeMask apart = 0;
+    map::NodeMask stranded = 0;       // those of them that reach no other server well
+    io::Instant declared = long_ago;  // their services, as down
+    map::NodeMask judged_missed = 0;  // whether sets wait without these, and when
+    io::Instant judged = long_ago;
+    io::Instant outdone = long_ago;  // another voter had better links
+    io::Instant handed_over = long_ago;
+  };
 
   bool leading() const { return term_ != 0; }
   void begin();
@@ -140,7 +170,7 @@ class Leader {
   Verdict admit(Held& held);
   bool must_wait(const Held& held);
   bool fits_into_buckets(const map::Command& command) const;
-  void apply_connectivity_rule(map::SetEvict& evict) const;
+  void turn_complaint_around(map::SetEvict& evict) const;
   size_t unreachable_count(ServiceId service) const;
   bool lease_over(ServiceId service) const, node_leases_over(NodeId node) const;
   void retry_held();
@@ -184,6 +214,36 @@ class Leader {
   // leader_stuck.cc
   void watch_log(const map::Node& node, NodeWatch& watch);
   bool is_taken_out(NodeId node) const;
+  // leader_survey.cc
+  map::NodeMask heard_nodes(io::Duration within = limits::node_silent_after) const;
+  map::NodeMask voters() const;
+  std::vector<map::Service> running_servers() const;
+  bool is_serving(ServiceId server) const;
+  void note_report(const wire::Report& report);
+  bool awaits_survey(const Held& held, map::NodeMask nodes, io::Duration slack);
+  bool suspects_links() const;
+  void tend_survey(), begin_survey(), finish_survey();
+  // leader_links.cc
+  bool has_link_rules() const;
+  void watch_links();
+  map::Holdings holdings() const;
+  map::NodeMask choose_kept_nodes();
+  void follow_links();
+  bool is_set_apart(const map::Service& service) const;
+  map::Leaver leaver_of(const map::DiskSet& set) const;
+  void replace_lonely_primaries();
+  std::optional<Verdict> admit_by_links(Held& held, std::string& why);
+  std::optional<Verdict> admit_return(const Held& held, const map::Service& service,
+                                      std::string& why);
+  std::optional<Verdict> admit_eviction(Held& held, map::SetEvict& evict, std::string& why);
+  std::optional<Verdict> admit_suspension(const Held& held, DiskId disk, std::string& why);
+  void note_missed_nodes();
+  void hand_over_for_links(NodeId to, const char* why);
+  map::NodeMask voters_that_hear(map::NodeMask nodes, int count) const;
+  void seek_wider_leader();
+  void judge_own_links(const LinkResults& results, map::NodeMask voters, map::NodeMask measuring);
+  wire::LinkNews link_news() const;
+  void acquit_disks(NodeId complainer, wire::Report& report) const;
   // leader_nodes.cc
   std::optional<Verdict> admit_node_command(const Held& held, std::string& why);
   std::optional<Verdict> admit_leaving(const Held& held, NodeId node, std::string& why);
@@ -208,6 +268,7 @@ class Leader {
   // When this process last saw the cluster serve, under any leader.
   io::Instant served_at_{INT64_MIN / 2};
   OutageWatch outage_;
+  LinkState links_;
   std::map<NodeId, NodeWatch> nodes_;
   std::map<NodeId, Service> hosts_;  // that are no nodes, whichever beacon has reported on them
   std::map<ServiceId, io::Instant> lease_end_;

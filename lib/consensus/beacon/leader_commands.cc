@@ -1,5 +1,4 @@
-// Admission of commands: which ones wait for leases to end, and who is evicted when a primary
-// complains.
+// Admission of commands: which ones are refused, and which wait for leases to end.
 #include <algorithm>
 #include <bit>
 
@@ -75,7 +74,7 @@ void Leader::forward(NodeId from, wire::ForwardCommand forward) {
     return refuse(from, forward, Code::transient,
                   "the agreement log is nearly full; ask again later");
   take(key);
-  held_.push_back({from, std::move(forward), std::move(*command)});
+  held_.push_back({from, std::move(forward), std::move(*command), host_.clock.now()});
   retry_held();
 }
 
@@ -122,8 +121,8 @@ Leader::Verdict Leader::admit(Held& held) {
       return Verdict::refused;
     }
   }
-  if (auto* evict = held.command.get_if<map::SetEvict>(); evict != nullptr && !evict->lost) {
-    apply_connectivity_rule(*evict);
+  if (auto* evict = held.command.get_if<map::SetEvict>(); evict && !evict->lost && !has_link_rules()) {
+    turn_complaint_around(*evict);
     held.forward.command = map::encode(held.command);
   }
   if (const auto* down = held.command.get_if<map::NodeDown>()) {
@@ -158,7 +157,9 @@ Leader::Verdict Leader::admit(Held& held) {
     }
   }
   std::string why;
-  if (const auto verdict = admit_node_command(held, why)) {
+  std::optional<Verdict> verdict = admit_node_command(held, why);
+  if (!verdict) verdict = admit_by_links(held, why);
+  if (verdict) {
     if (*verdict == Verdict::wait) return Verdict::wait;
     // It stays taken: a copy of it that is still on its way must not be made after all.
     refuse(held.from, held.forward, Code::refused, std::move(why));
@@ -225,10 +226,10 @@ bool Leader::must_wait(const Held& held) {
   return false;
 }
 
-// A primary that is cut off itself complains of everybody. When it misses at least two services, or
-// more than half of the other servers, and the accused misses fewer, then the primary is the one
-// that goes.
-void Leader::apply_connectivity_rule(map::SetEvict& evict) const {
+// Below map::level_of_link_rules there are no surveys. A primary that is cut off itself complains of
+// everybody. When it misses at least two services, or more than half of the other servers, and the
+// accused misses fewer, then the primary is the one that goes.
+void Leader::turn_complaint_around(map::SetEvict& evict) const {
   const map::Map& map = consensus_.state().map();
   const auto set = map.sets.find(evict.set);
   if (set == map.sets.end() || set->second.acting.empty() ||

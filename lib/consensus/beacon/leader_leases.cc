@@ -49,6 +49,7 @@ void Leader::lease_request(NodeId from, wire::NodeLeaseRequest request) {
   std::map<ServiceId, Service> services;
   for (wire::NodeService& service : request.services) {
     if (service.service.kind == ServiceKind::client) keep_what_clients_know(service.report);
+    note_report(service.report);
     if (map::is_host(service.service.node)) {
       hosts_[service.service.node] = {service.start_id, std::move(service.report), now};
       continue;

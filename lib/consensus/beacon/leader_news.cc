@@ -10,6 +10,7 @@ uint8_t Leader::protocol(NodeId node) const {
 void Leader::take_news(NodeId from, wire::NodeNews news) {
   clock_.heard(from, news.wall_ms, host_.clock.now());
   nodes_[from].doubles = std::move(news.doubles);
+  nodes_[from].hears = news.hears;
   nodes_[from].state_dir = news.state_dir;
   nodes_[from].start_problem = std::move(news.start_problem);
   if (news.networks) nodes_[from].networks = std::move(*news.networks);
@@ -52,9 +53,10 @@ wire::ServiceReport Leader::report_of_node(NodeId node, const NodeWatch& watch) 
   report.node.is_stuck = watch.log.is_stuck;
   report.node.state_dir = watch.state_dir;
   report.node.start_problem = watch.start_problem;
-  if (node == options_.self)
-    report.node.dates_wait_ms = static_cast<uint64_t>(
-        std::chrono::duration_cast<std::chrono::milliseconds>(clock_.waits(now)).count());
+  if (node != options_.self) return report;
+  report.node.dates_wait_ms = static_cast<uint64_t>(
+      std::chrono::duration_cast<std::chrono::milliseconds>(clock_.waits(now)).count());
+  report.node.links = link_news();
   return report;
 }
 

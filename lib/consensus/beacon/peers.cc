@@ -14,6 +14,7 @@ using wire::MessageType;
 namespace {
 constexpr auto dial_back_after = std::chrono::seconds(1);
 constexpr auto all_ways_down_after = std::chrono::seconds(3);  // longer than dialling again takes
+constexpr auto unheard_after = limits::peer_ping_interval * 3 / 2;
 constexpr auto removed_backoff_max = std::chrono::seconds(10);
 }  // namespace
 
@@ -198,6 +199,14 @@ void Peers::send(NodeId node, wire::Message message) {
 bool Peers::connected(NodeId node) const {
   const auto it = peers_.find(node);
   return it != peers_.end() && it->second.ready;
+}
+
+map::NodeMask Peers::hears() const {
+  const io::Instant now = host_.clock.now();
+  map::NodeMask heard = 0;
+  for (const auto& [node, peer] : peers_)
+    if (peer.ready && now - peer.heard <= unheard_after) heard |= map::mask_of(node);
+  return heard;
 }
 
 uint64_t Peers::log_id(NodeId node) const {

@@ -16,7 +16,7 @@
 #include <map>
 #include <optional>
 
-#include "cluster/map/map.h"
+#include "cluster/map/link_rules.h"
 #include "cluster/wire/beacon_messages.h"
 #include "consensus/beacon/links.h"
 #include "consensus/raft/types.h"
@@ -61,6 +61,7 @@ class Peers {
 
   void send(NodeId node, wire::Message message);
   bool connected(NodeId node) const;
+  map::NodeMask hears() const;  // those whose last ping was answered in time
   uint64_t log_id(NodeId node) const;  // 0: not known
   // Whether its log is that of a group which has none of these members: it, or this group, was
   // begun anew beside the other.

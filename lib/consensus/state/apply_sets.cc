@@ -312,8 +312,9 @@ Status apply_one(Draft& draft, const SetEvict& command) {
     return {};
   }
   const uint32_t min_copies = draft.find<AllocationGroup>(command.set.group)->min_copies;
-  const SetEvent event = evict(*set, command.epoch, command.disk,
-                               SP_PLANTED_BUG(state_evicts_below_min_copies) ? 1 : min_copies);
+  const SetEvent event = command.is_cut_off || SP_PLANTED_BUG(state_evicts_below_min_copies)
+                             ? evict_cut_off(*set, command.epoch, command.disk, up_in(draft))
+                             : evict(*set, command.epoch, command.disk, min_copies);
   if (!event.changed)
     return Error(Code::refused, text(command.set) + ": disk " + std::to_string(command.disk) +
                                     " does not act, or too few would without it (" +

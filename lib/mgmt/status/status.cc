@@ -22,6 +22,7 @@
 #include "mgmt/status/disk_warnings.h"
 #include "mgmt/status/encryption_warnings.h"
 #include "mgmt/status/healing_warnings.h"
+#include "mgmt/status/link_warnings.h"
 #include "mgmt/status/network_matrix.h"
 #include "mgmt/status/node_warnings.h"
 #include "mgmt/status/parts.h"
@@ -75,7 +76,8 @@ void put_cluster(Json& json, Context& context, bool quorum) {
   json.put_number("activeMgmt", cluster.active_mgmt ? cluster.active_mgmt->node : 0).end_object();
 }
 
-void put_nodes(Json& json, const map::Map& map, int64_t now_ms, Findings& findings) {
+void put_nodes(Json& json, const map::Map& map, const LinkWarnings& links, int64_t now_ms,
+               Findings& findings) {
   uint64_t up = 0, voting = 0, voting_up = 0;
   for (const auto& [id, node] : map.nodes) {
     up += node.up;
@@ -85,13 +87,20 @@ void put_nodes(Json& json, const map::Map& map, int64_t now_ms, Findings& findin
     const std::vector<std::string> volumes = attached_to(map, id);
     const auto disks =
         disks_where(map, [id = id](const auto& disk) { return disk.server.node == id; });
+    const wire::BadLink* const link = links.link_to_leader(id);
+    const std::string why =
+        link == nullptr
+            ? ""
+            : fmt::format(": its link to the leading node {} is broken, and node {} still hears it",
+                          link->from, link->heard_by);
     findings
         .warn(FindingCode::node_down,
-              fmt::format("node {} ({}) is down{}{}", id, node.name, with_disks(disks),
+              fmt::format("node {} ({}) is down{}{}{}", id, node.name, with_disks(disks), why,
                           volumes.empty() ? "" : "; it has attached " + some_of(volumes)))
-        .of_node(id)
+        .of_nodes(std::array{id, link == nullptr ? id : link->from})
         .of_disks(disks);
   }
+  links.find(map, findings);
   put_counts(json, "nodes", up, map.nodes.size());
   put_counts(json, "voters", voting_up, voting);
   if (voting > 2 && voting_up <= voting / 2 + 1 && voting_up < voting)
@@ -99,7 +108,8 @@ void put_nodes(Json& json, const map::Map& map, int64_t now_ms, Findings& findin
                   "quorum hangs on every voting node that is up: one more lost stops the cluster");
 }
 
-void put_services(Json& json, const map::Map& map, int64_t now_ms, Findings& findings) {
+void put_services(Json& json, const map::Map& map, const LinkWarnings& links, int64_t now_ms,
+                  Findings& findings) {
   uint64_t up[5] = {}, all[5] = {};
   for (const auto& [id, service] : map.services) {
     // A command or import that ran once is nothing that is missing.
@@ -108,7 +118,7 @@ void put_services(Json& json, const map::Map& map, int64_t now_ms, Findings& fin
     ++all[static_cast<size_t>(id.kind)];
     up[static_cast<size_t>(id.kind)] += service.up;
     const auto node = map.nodes.find(id.node);
-    if (is_expected_down(map, id.node, now_ms)) continue;
+    if (is_expected_down(map, id.node, now_ms) || links.is_apart(id.node)) continue;
     if (service.up || id.kind == ServiceKind::client || node == map.nodes.end() || !node->second.up)
       continue;
     const auto disks = disks_where(map, [id = id](const auto& disk) { return disk.server == id; });
@@ -205,8 +215,9 @@ Findings put_parts(Json& json, Context& context, const Result<Reports>& reports)
     findings.warn(FindingCode::service_down, "no management service is active");
   put_cluster(json, context, quorum);
   const int64_t now_ms = context.time_ms();
-  put_nodes(json, map, now_ms, findings);
-  put_services(json, map, now_ms, findings);
+  const LinkWarnings links(known);
+  put_nodes(json, map, links, now_ms, findings);
+  put_services(json, map, links, now_ms, findings);
   put_targets(json, map, known, now_ms, findings);
   const FullDisks full = put_disks(json, map, known, findings);
   const DriveStates drives(map, known);

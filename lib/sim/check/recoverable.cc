@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <set>
 
+#include "cluster/map/link_rules.h"
+
 namespace sp::sim {
 
 namespace {
 
-// The nodes whose beacons are well and reach each other both ways; the one with the most broken
-// links is left out first.
+// The nodes whose beacons are well, and that reach each other and their servers both ways; the one
+// with the most broken links is left out first.
 class Core {
  public:
   explicit Core(const Situation& situation) : situation_(situation) {
@@ -16,20 +18,29 @@ class Core {
       if (node.beacon == Health::well) nodes_.insert(node.node);
       if (node.beacon == Health::ailing) sick_.insert(node.node);
     }
-    for (const auto& [id, disk] : situation.disks)
+    for (const auto& [id, disk] : situation.disks) {
       if (disk.health == Health::ailing) sick_.insert(disk.node);
+      storage_.insert(disk.node);
+    }
+    std::vector<NodeId> left_out;
     for (;;) {
       NodeId worst = 0;
       size_t most = 0;
       for (const NodeId node : nodes_) {
         const auto broken = static_cast<size_t>(std::count_if(
-            nodes_.begin(), nodes_.end(), [&](NodeId other) { return !both_ways(node, other); }));
+            nodes_.begin(), nodes_.end(), [&](NodeId other) { return !is_whole(node, other); }));
         if (broken > most) most = broken, worst = node;
       }
       if (worst == 0) break;
       nodes_.erase(worst);
+      left_out.push_back(worst);
     }
+    std::erase_if(left_out, [this](NodeId node) { return cut_off(node); });
+    if (left_out.size() == 1 && is_only_cut(left_out.front())) partial_ = left_out.front();
   }
+
+  // The one node at which all broken links end, while others reach it. 0: there is none.
+  NodeId partial() const { return partial_; }
 
   bool is_only_sick(NodeId node) const { return sick_.size() == 1 && sick_.contains(node); }
   bool contains(NodeId node) const { return nodes_.contains(node); }
@@ -38,6 +49,13 @@ class Core {
   }
   bool both_ways(NodeId a, NodeId b) const {
     return link(a, b) == Health::well && link(b, a) == Health::well;
+  }
+  // A client that is refused at a port goes by another server.
+  bool is_whole(NodeId a, NodeId b) const {
+    const auto is_closed = [this](NodeId from, NodeId to) {
+      return storage_.contains(from) && situation_.closed_ports.contains({from, to});
+    };
+    return both_ways(a, b) && !is_closed(a, b) && !is_closed(b, a);
   }
   // Nobody of the core hears the node, and it hears nobody of them.
   bool cut_off(NodeId node) const {
@@ -52,7 +70,7 @@ class Core {
     for (const NodeFacts& node : situation_.nodes) {
       if (contains(node.node)) {
         if (!node.voters.empty()) groups.insert(node.voters);
-      } else if (node.beacon != Health::gone && !cut_off(node.node) &&
+      } else if (node.beacon != Health::gone && !cut_off(node.node) && node.node != partial_ &&
                  !(node.beacon == Health::ailing && is_only_sick(node.node))) {
         return "node " + std::to_string(node.node) + " is neither well nor gone";
       }
@@ -71,12 +89,29 @@ class Core {
   std::string text() const {
     std::string text = "nodes";
     for (const NodeId node : nodes_) text += " " + std::to_string(node) + (able(node) ? "v" : "");
+    if (partial_ != 0) text += ", in part " + std::to_string(partial_);
+    for (const NodeId node : nodes_)
+      if (partial_ != 0 && !is_whole(node, partial_)) text += " -" + std::to_string(node);
     return text;
   }
 
  private:
+  // Its links work or carry nothing, no node is sick, and no copy may have to be repaired from one
+  // that it does not reach.
+  bool is_only_cut(NodeId node) const {
+    const auto is_ailing = [&](NodeId other) {
+      return link(node, other) == Health::ailing || link(other, node) == Health::ailing;
+    };
+    const auto has_marks = [](const auto& disk) { return !disk.second.empty(); };
+    return situation_.map != nullptr &&
+           situation_.map->cluster.feature_level >= map::level_of_link_rules && sick_.empty() &&
+           std::ranges::none_of(nodes_, is_ailing) &&
+           std::ranges::none_of(situation_.spoiled, has_marks);
+  }
+
   const Situation& situation_;
-  std::set<NodeId> nodes_, sick_;
+  std::set<NodeId> nodes_, sick_, storage_;
+  NodeId partial_ = 0;
 };
 
 class Judge {
@@ -97,6 +132,9 @@ class Judge {
     if (std::string common = core_.excuse(); !common.empty()) return common;
     if (facts.client != Health::well) return "its client does not run";
     if (!core_.contains(facts.client_node)) return "its client's node is cut off";
+    // Either end of a broken link may be the one that goes on.
+    if (core_.partial() != 0 && !core_.both_ways(facts.client_node, core_.partial()))
+      return "its client's node is at a broken link";
     const auto volume = situation_.map->volumes.find(facts.volume);
     if (volume == situation_.map->volumes.end()) return "it is not there";
     for (const auto& [id, row] : situation_.map->sets) {
@@ -112,14 +150,22 @@ class Judge {
 
   std::string band_excuse(const map::Band& band, std::string& grounds) const {
     uint32_t gone = 0;
+    bool has_other_gone = false;
     for (size_t position = 0; position < band.columns.size(); ++position) {
       const DiskId disk = band.columns[position];
       const Health health = health_of(disk);
       if (health == Health::ailing)
         return "disk " + std::to_string(disk) + " is neither well nor gone";
       if (health == Health::gone) gone |= 1u << position;
+      const auto facts = situation_.disks.find(disk);
+      const bool is_cut = facts != situation_.disks.end() && facts->second.node == core_.partial() &&
+                          facts->second.health == Health::well;
+      has_other_gone = has_other_gone || (health == Health::gone && !is_cut);
       grounds += (health == Health::well ? " +" : " -") + std::to_string(disk);
     }
+    // The primary may be the node that reaches few others.
+    if (core_.partial() != 0 && has_other_gone)
+      return "band " + std::to_string(band.id.index) + " lacks a column, and links are broken";
     if (Atlas::worst_row(band, gone, situation_.spoiled) <= map::parity_columns) return "";
     return "band " + std::to_string(band.id.index) + " has too few columns";
   }
@@ -172,7 +218,9 @@ class Judge {
     if (found == situation_.disks.end()) return Health::gone;
     const DiskFacts& facts = found->second;
     const bool alone = situation_.nodes[facts.node - 1u].beacon == Health::gone;
-    if (facts.health == Health::gone || alone || core_.cut_off(facts.node)) return Health::gone;
+    if (facts.health == Health::gone || alone || core_.cut_off(facts.node) ||
+        facts.node == core_.partial())
+      return Health::gone;
     return core_.contains(facts.node) ? facts.health : Health::ailing;
   }
 

@@ -72,6 +72,10 @@ Situation Cluster::situation() {
     for (size_t to = 0; to < nodes.size() && !all_flows; ++to)
       row[to] = link_health(from.ip, nodes[to].ip, world);
     if (!from.server) continue;
+    for (const Node& other : nodes) {
+      if (!world.net().is_open(other.ip, from.ip, server_port))
+        out.closed_ports.emplace(other.id, from.id);
+    }
     for (size_t i = 0; i < from.server->disks.size(); ++i) {
       const DiskId disk = from.server->disks[i];
       out.disks[disk] = {from.id,

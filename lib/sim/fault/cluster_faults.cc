@@ -163,14 +163,24 @@ void ClusterFaults::cut_links(const Draws& draws) {
   Cluster::Node& a = any_node(draws);
   Cluster::Node& b = any_node(draws);
   const int64_t ms = draws->below(3) == 0 ? 8000 : 2000;
-  switch (draws->below(7)) {
+  // For longer than a volume may stand still.
+  const int64_t link_ms = ms == 8000 ? 30000 : ms;
+  switch (draws->below(8)) {
+    case 7: {  // nobody can connect to the server of one node
+      const auto set = [this, to = any_storage_node(draws).ip](bool open) {
+        for (const Cluster::Node& from : cluster_.nodes)
+          if (from.ip != to) cluster_.world.net().set_port(from.ip, to, Cluster::server_port, open);
+      };
+      set(false);
+      return after(draws, link_ms, [set] { set(true); });
+    }
     case 6: return close_port(draws);
     case 0:  // these two only
       cut_both(a, b, false);
-      return after(draws, ms, [this, &a, &b] { cut_both(a, b, true); });
+      return after(draws, link_ms, [this, &a, &b] { cut_both(a, b, true); });
     case 1:  // one way
       net.set_link(a.ip, b.ip, false);
-      return after(draws, ms, [this, &a, &b] { cluster_.world.net().set_link(a.ip, b.ip, true); });
+      return after(draws, link_ms, [&net, &a, &b] { net.set_link(a.ip, b.ip, true); });
     case 2: {  // one node hears everybody and reaches nobody, or the other way round
       const bool deaf = draws->below(2) == 0;
       for (auto& other : cluster_.nodes) {
@@ -209,7 +219,7 @@ void ClusterFaults::close_port(const Draws& draws) {
   const Cluster::Node& node = any_storage_node(draws);
   // The rule would be for its server as well, and older versions know no way round.
   if (host.server || cluster_.setup.older != 0) return;
-  // With several rules no server may be left for a detour, and the liveness check sees no rules.
+  // With several rules no server may be left for a detour.
   for (const Cluster::Node& other : cluster_.nodes) {
     if (&other != &node)
       cluster_.world.net().set_port(host.ip, other.ip, Cluster::server_port, true);

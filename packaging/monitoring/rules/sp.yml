@@ -199,7 +199,7 @@ groups:
           summary: 'no management service is active: nothing can be changed'
           when: 'On the nodes that answer, either all management services are down, or none is active although the cluster has a quorum.'
           fix: 'systemctl start sp-mgmt'
-          see: 'SERVICE-DOWN'
+          see: 'SERVICE-DOWN NODE-APART'
       - alert: ManagementStuck
         expr: |
           max by (cluster, node) (last_over_time(sp_mgmt_oldest_request_seconds[15s])) > 60

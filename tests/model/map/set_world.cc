@@ -336,7 +336,8 @@ void Model::faults(const World& world, std::vector<Step>& out, bool named) {
     if (world.evictions < setup_.evictions) {
       World next = world;
       ++next.evictions;
-      agree(next, evict(row(world.row), row(world.row).epoch, id(d), setup_.min_copies));
+      // It includes each eviction that keeps min_copies.
+      agree(next, evict_cut_off(row(world.row), row(world.row).epoch, id(d), registered(world)));
       if (next.row != world.row) add(next, "evicted ", d);
     }
   }

@@ -63,6 +63,30 @@ TEST_CASE("a node that is down is said once, with its disks, its volumes and its
   CHECK(found.count("client on node 2") == 0);  // its applications are gone as well
 }
 
+TEST_CASE("a node that is down or set apart because of a link is named with that link") {
+  using wire::LinkFault;
+  Bench bench;
+  take_node_down(bench.member.row, 2);
+  wire::LinkNews& news =
+      bench.member.REPORTS.emplace_back(report_of(ServiceKind::beacon, 1)).node.links;
+  news.bad = {{1, 2, LinkFault::beacons, 3}};
+  CHECK(look(bench).count("its link to the leading node 1 is broken, and node 3 still hears") == 1);
+  bench.member.row.nodes.at(2).up = true;
+  const std::pair<std::vector<wire::BadLink>, std::string> reasons[] = {
+      {{{1, 2, LinkFault::cut}, {3, 2, LinkFault::cut}}, "nodes 1, 3 cannot connect to its servers"},
+      {{{1, 2, LinkFault::cut}, {2, 1, LinkFault::cut}}, "its servers have no connection with node 1"},
+      {{{2, 3, LinkFault::lossy}}, "packets to and from node 3 are lost"},
+      {{{1, 2, LinkFault::on_trial, 0, 7500}}, "it reaches node 1 again, and returns in 8"}};
+  for (const auto& reason : reasons) {
+    news = {reason.first, {2}};
+    const Found found = look(bench);
+    CHECK_MESSAGE(found.count("warning NODE-APART node 2 (node2) is set apart, with disks 200, 201: " +
+                              reason.second) == 1,
+                  found.all());
+    CHECK(found.count("SERVICE-DOWN") == 0);
+  }
+}
+
 TEST_CASE("severe findings come first, and notes do not make the whole worse") {
   Bench bench;
   map::Map& map = bench.member.row;

@@ -94,14 +94,23 @@ TEST_CASE("what is half there may be waited for") {
     scene.now.disks[2].health = Health::ailing;
     CHECK_EQ(scene.excuse(), "node 3 is neither well nor gone");
   }
-  SUBCASE("a link that is broken in one direction") {
+  SUBCASE("a broken link, but only before surveys, or if its set needs both ends") {
     Scene scene;
     scene.cut(3, 1);
     CHECK_NE(scene.excuse(), "");
+    scene.map.cluster.feature_level = 12;
+    CHECK(scene.must());
+    scene.cut(1, 3);
+    CHECK(scene.must());
+    scene.now.disks[2].health = Health::gone;
+    CHECK_EQ(scene.excuse(), "set 0 has too few copies");
   }
-  SUBCASE("a link that is broken in both, while others reach the node") {
+  SUBCASE("a closed port, but only if another one is closed too") {
     Scene scene;
-    scene.cut(3, 1), scene.cut(1, 3);
+    scene.map.cluster.feature_level = 12;
+    scene.now.closed_ports = {{1, 3}, {2, 3}, {4, 3}};
+    CHECK(scene.must());
+    scene.now.closed_ports.insert({1, 2});
     CHECK_NE(scene.excuse(), "");
   }
   // sp-sim 201631544202295: the leader was reached by slow links, and led on.

@@ -201,13 +201,21 @@ void State::try_connect(uint64_t id) {
                          nodes[other].live_hosts > 0 && link_up(node, other) &&
                          link_up(other, node) &&
                          !closed_ports.contains({node, other, address.port});
-  if (!reachable) {
+  bool is_lost = false;
+  int64_t late_ns = 0;
+  for (const uint32_t end : {node, other, other, node}) {  // the request, and the answer
+    const SimInterfaceFault& fault = nodes[end].interfaces[network];
+    if (node == other) break;
+    is_lost = is_lost || (fault.loss > 0 && sim_draw(core.net_random, fault.loss));
+    late_ns += fault.delay.count();
+  }
+  if (!reachable || is_lost) {
     constexpr int64_t retry_ns = 1'000'000'000;
     attempt.event = schedule(sim_no_host, SimEvent::connect, core.now_ns() + retry_ns,
                              [this, id] { try_connect(id); });
     return;
   }
-  const int64_t answered = core.now_ns() + draw_delay(other, node);
+  const int64_t answered = core.now_ns() + draw_delay(other, node) + late_ns;
   const auto listener = find_listener(other, address);
   if (listener == nullptr) {
     attempt.event = schedule(attempt.host, SimEvent::connect, answered, [this, id] {

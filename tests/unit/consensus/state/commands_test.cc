@@ -248,6 +248,13 @@ TEST_CASE("primaries report activations, promotions and complaints") {
   world.refused(SetEvict{id, 2, world.set().acting[1]}, Code::refused, "too few");
   world.refused(SetPromote{id, world.set().revision, copy}, Code::refused,
                 "not recovering in an activated");
+  {
+    World cut;
+    const std::vector<DiskId> disks = cut.set().acting;
+    for (const DiskId disk : disks) cut.done(SetEvict{id, cut.set().epoch, disk, false, true});
+    CHECK(cut.set().acting == std::vector{disks[0], disks[1]});  // they are still complete
+    CHECK(cut.set().base == disks);
+  }
   world.done(SetActivated{id, 2});
   CHECK_EQ(world.set().base.size(), 2);
   world.refused(SetPromote{id, world.set().revision - 1, copy}, Code::stale, "revision");
