@@ -34,7 +34,7 @@ class ClearTextCheck;
 class Cluster : public ClusterProcesses {
  public:
   using Death = io::SimHost::Death;
-  static constexpr uint16_t server_port = 4200;
+  static constexpr uint16_t beacon_port = 4100, server_port = 4200;
 
   Cluster(uint64_t seed, ClusterSetup setup);
   // One more cluster in the world of `first`, which outlives it. `place` counts from 1, and gives
@@ -74,9 +74,10 @@ class Cluster : public ClusterProcesses {
   // An administrator who asked at that time of `history` was told now that the volume was taken
   // from everybody: by force, and not from those who attached meanwhile.
   void detached(VolumeId volume, uint64_t asked);
-  // What systemd and an administrator do now and then: ended processes are started again, failed
-  // attempts repeated, fenced clients freed.
-  void tend();
+  // What systemd does now and then: ended processes are started again, failed attempts repeated,
+  // fenced clients freed.
+  void restart_ended();
+  void tend();  // that, and what an administrator does about disks and journals
   // What sp-disk-init does to a disk that nobody has open, again until it succeeds;
   // `done` gets the uuid.
   void format_disk(const std::string& path, DiskId id, std::function<void(uint64_t uuid)> done);
@@ -178,8 +179,6 @@ class Cluster : public ClusterProcesses {
   bool serves(NodeId id, SetId set) const;
   std::string check_states();
   std::string check_disk(DiskId disk, const std::string& path);
-
-  static constexpr uint16_t beacon_port = 4100;
 
   std::array<wire::ClusterKey, limits::nodes_max + 1> keys_;  // by node
   std::vector<map::Node> rows_;  // of the sp.toml that all nodes have which were there at first

@@ -68,7 +68,7 @@ TEST_CASE("a node that is down or set apart because of a link is named with that
   Bench bench;
   take_node_down(bench.member.row, 2);
   wire::LinkNews& news =
-      bench.member.REPORTS.emplace_back(report_of(ServiceKind::beacon, 1)).node.links;
+      bench.member.report_list.emplace_back(report_of(ServiceKind::beacon, 1)).node.links;
   news.bad = {{1, 2, LinkFault::beacons, 3}};
   CHECK(look(bench).count("its link to the leading node 1 is broken, and node 3 still hears") == 1);
   bench.member.row.nodes.at(2).up = true;
