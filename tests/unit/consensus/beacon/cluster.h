@@ -33,6 +33,7 @@ class Cluster {
     ServiceId id;
     io::SimHost* host = nullptr;
     std::unique_ptr<member::Member> member;
+    std::unique_ptr<io::Listener> listener;  // of a server, for surveys
     uint64_t start_id = 0;
     std::vector<map::Disk> disks;
     member::Report report;
@@ -147,6 +148,12 @@ class Cluster {
     options.self = {cluster_id, 1, s.id, s.start_id, service_versions};
     options.beacons = {{ip_of(s.id.node), 4100}};
     options.registration.address = ip_of(s.id.node) + ":" + std::to_string(4200 + s.id.instance);
+    s.listener.reset();
+    if (s.id.kind == ServiceKind::server) {
+      auto listener = s.host->host().net.listen(*io::Address::parse(options.registration.address),
+                                                [](std::unique_ptr<io::Socket>) {});
+      if (listener.ok()) s.listener = std::move(listener).value();  // else its double has the port
+    }
     if (!s.protocol.empty()) options.registration.address = s.protocol;
     options.registration.version = "test";
     options.disks = s.disks;
@@ -165,6 +172,7 @@ class Cluster {
   void kill_service(Service& s, io::SimHost::Death death = io::SimHost::Death::process) {
     s.host->kill(death);
     s.member.reset();
+    s.listener.reset();
   }
 
   bool run_until(const std::function<bool()>& what, io::Duration limit) {

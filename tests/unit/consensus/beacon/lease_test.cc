@@ -1,72 +1,10 @@
 // Who may serve: leases against the sets that they protect.
-#include "cluster.h"
 #include "cluster/map/move.h"
 #include "cluster/map/target_rules.h"
+#include "sets.h"
 
 using namespace sp;
 using namespace sp::test;
-
-namespace {
-
-// Nodes with a server and a disk each, and a template whose first set is activated.
-struct Sets : Cluster {
-  explicit Sets(uint64_t seed, NodeId node_count = 3, uint8_t copies = 3, uint32_t set_count = 4)
-      : Cluster(node_count, seed) {
-    form();
-    map::UpdatePlacementGroup group;
-    group.name = "all";
-    for (NodeId node = 1; node <= node_count; ++node) {
-      add_service(ServiceKind::server, node);
-      group.add.push_back(static_cast<DiskId>(10 * node + 1));
-    }
-    mgmt = &add_service(ServiceKind::mgmt, 1);
-    REQUIRE(run_until(
-        [&] { return all_leased() && mgmt->member->map().disks.size() == node_count; }, 10s));
-    REQUIRE(command(*mgmt, group).ok());
-    map::PutTemplate put;
-    put.row.name = "t";
-    put.row.place_all = put.row.place_tail = put.row.place_head = "all";
-    put.row.copies = copies;
-    put.set_count = set_count;
-    const auto made = command(*mgmt, put);
-    if (!made.ok()) FAIL(made.error().message());
-    set = mgmt->member->map().sets.begin()->first;
-    REQUIRE(activate().ok());
-  }
-  bool all_leased() const {
-    for (const auto& [id, s] : services) {
-      if (!s->leased()) return false;
-    }
-    return true;
-  }
-  const map::DiskSet& row(NodeId at = 1) const { return map(at).sets.at(set); }
-  Service& server_of(DiskId disk) {
-    return *services.at({ServiceKind::server, static_cast<NodeId>(disk / 10), 1});
-  }
-  Service& primary() { return server_of(row().acting.front()); }
-  Result<uint64_t> activate() { return command(primary(), map::SetActivated{set, row().epoch}); }
-  // Activated at last, and never while `old` has a lease.
-  void activate_beside(Service& next, const Service& old) {
-    bool answered = false, overlap = false;
-    next.member->command(map::SetActivated{set, row().epoch}, [&](Result<uint64_t> r) {
-      answered = true;
-      CHECK(r.ok());
-    });
-    const NodeId watched = leader();
-    REQUIRE(run_until(
-        [&] {
-          overlap = overlap || (row(watched).activated && old.leased());
-          return answered;
-        },
-        5s));
-    CHECK_FALSE(overlap);
-  }
-
-  Service* mgmt = nullptr;
-  SetId set;
-};
-
-}  // namespace
 
 TEST_CASE("a set is activated under its next primary only when the evicted one serves it no more") {
   for (uint64_t seed = 100; seed < 110; ++seed) {
@@ -186,8 +124,8 @@ TEST_CASE("a dead primary's lease holds nobody up, its process being gone") {
 }
 
 TEST_CASE(
-    "a primary that is itself cut off is evicted instead of the copies that it complains of") {
-  Sets c(122);
+    "before surveys a primary that is cut off is evicted instead of those that it complains of") {
+  Sets c(122, 3, 3, 4, 0, {.feature_level_newest = 11});
   auto& primary = c.primary();
   const DiskId own = c.row().acting[0];
   const DiskId accused = c.row().acting[1];
