@@ -11,6 +11,7 @@
 #include "platform/base/buffer.h"
 #include "platform/io/clock.h"
 #include "storage/serve/marks.h"
+#include "storage/serve/waits.h"
 
 namespace sp::serve {
 
@@ -44,6 +45,7 @@ struct ClientRequest {
   bool verified = false;                 // content compared with its checksums
   bool is_promised = false;              // it waits under a guarantee (serve/guarantees.h)
   Use use = Use::growth;                 // of a write, if it takes new blocks
+  Wait wait = Wait::activation;          // while it is parked at a primary
   bool wants_grant = false;              // see serve/grants.h
   std::optional<uint64_t> replaced_crc;  // of a wire::ConditionalWrite
   std::shared_ptr<Patch> patch;          // of a wire::PartialWrite

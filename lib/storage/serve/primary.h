@@ -110,7 +110,10 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void forget_operations();
   bool definite(const Status& status) const;
   bool attachment_valid(VolumeId volume, const wire::AttachmentId& attachment) const;
-  std::string overdue() const;  // primary_waits.cc
+  // primary_waits.cc
+  std::optional<Wait> wait_to_answer() const;  // from its own copy alone
+  std::string set_waits_for() const;           // empty: nothing is known to be wrong
+  std::string overdue() const;
   // primary_activation.cc
   void drive();
   void ask_begin(Copy& copy);
@@ -126,6 +129,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   Space::Answer room_for(uint32_t blocks, DiskId& disk, Use use);
   // primary_write.cc
   void admit_write(ClientRequest&& request);
+  std::optional<Wait> wait_to_order(const wire::WriteRequest& request);
   std::optional<uint64_t> newest_crc(ObjectId object, uint16_t block) const;
   bool discards_nothing(const wire::WriteRequest& request);
   bool is_held(VolumeId volume) const;
@@ -188,7 +192,8 @@ class Primary : public std::enable_shared_from_this<Primary> {
   Write& new_note(ObjectId object, const stripe::Note& note);
   // primary_read.cc
   void admit_read(ClientRequest&& request);
-  bool may_read(const wire::ReadRequest& request, const VolumeFacts& volume) const;
+  std::optional<Wait> wait_to_read(const wire::ReadRequest& request,
+                                   const VolumeFacts& volume) const;
   bool may_read_alone(VolumeId id, const VolumeFacts& volume) const;
   bool are_stale_reads_allowed() const;
   Layers& layers_to_read();
@@ -221,7 +226,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void serve(ClientRequest&& request);
   bool refuse_bad(ClientRequest& request);
   bool refuse_content(ClientRequest& request);
-  void park(ClientRequest request);
+  void park(ClientRequest request, Wait wait);
   void retry_parked();
   void expire_parked();
   void reply(const ClientRequest& request, wire::DataStatus status, std::string text);

@@ -125,8 +125,9 @@ void Primary::admit_blocks(ClientRequest request) {
     wire::ReadRequest whole = request.read;
     whole.object.volume = which;
     whole.block_count = limits::blocks_per_object;
-    if (!may_read(whole, facts) || !layers_to_read().ready(stand, index)) {
-      park(std::move(request));
+    const auto wait = wait_to_read(whole, facts);
+    if (wait || !layers_to_read().ready(stand, index)) {
+      park(std::move(request), wait.value_or(Wait::metadata));
       return std::nullopt;
     }
     auto held = layers_to_read().held(stand, index, highest);
@@ -134,7 +135,7 @@ void Primary::admit_blocks(ClientRequest request) {
     if (held.error().code() == Code::damaged)
       reply(request, wire::DataStatus::damaged, held.error().message());
     else
-      park(std::move(request));
+      park(std::move(request), Wait::metadata);
     return std::nullopt;
   };
   std::pair<size_t, size_t> depth;
@@ -155,7 +156,7 @@ void Primary::admit_blocks(ClientRequest request) {
   // Behind the end of the snapshot there was nothing, whatever its layers hold.
   if (since != 0)
     body.changed |= from_block(map.volumes.at(since).end() / limits::block_bytes, index);
-  if (!leads() || holds_reads()) return park(std::move(request));
+  if (const auto wait = wait_to_answer()) return park(std::move(request), *wait);
   answer_question(request, wire::MessageType::ask_blocks_reply, encode(body));
 }
 
@@ -168,7 +169,8 @@ void Primary::admit_objects(ClientRequest request) {
   }
   const VolumeFacts& facts = context_.volume(volume);
   const Stand& stand = facts.stand;
-  if (!leads() || holds_reads() || !may_read(request.read, facts)) return park(std::move(request));
+  if (const auto wait = wait_to_answer()) return park(std::move(request), *wait);
+  if (const auto wait = wait_to_read(request.read, facts)) return park(std::move(request), *wait);
   std::vector<VolumeId> layers;
   uint64_t known_to = UINT32_MAX;
   if (since == 0) {

@@ -179,7 +179,7 @@ void Primary::end_outdated_grants() {
 }
 
 // A request waits only for what was ordered before it came, so a busy writer cannot starve it.
-// While the set may not decide, no end is decided either, and may_read says who waits.
+// While the set may not decide, no end is decided either, and wait_to_read says who waits.
 bool Primary::waits_for_direct(ClientRequest& request) {
   const Version newest = std::max(direct_to_, ended_to_);
   if (newest <= decided_to_ || !may_decide() || SP_PLANTED_BUG(direct_reads_not_held)) return false;

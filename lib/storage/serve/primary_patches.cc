@@ -52,10 +52,14 @@ std::shared_ptr<Patch> make_patch(const wire::PartialWrite& message, const Buffe
 // Makes the request a write or a discard of the whole block, which is valid only in this turn. A
 // request that has to wait comes here again. False: it was parked or answered.
 bool Primary::apply_patch(ClientRequest& request) {
-  if (!is_sure() || is_held(request.volume())) {
-    park(std::move(request));
+  const auto wait_for = [&](Wait wait) {
+    park(std::move(request), wait);
     return false;
-  }
+  };
+  if (!leads()) return wait_for(Wait::leadership);
+  if (!may_decide()) return wait_for(Wait::min_copies);
+  if (inherits()) return wait_for(Wait::decision);
+  if (is_held(request.volume())) return wait_for(Wait::cut);
   const RecentBlocks::Key block{
       {context_.volume(request.volume()).stand.layer, request.write.object.index},
       request.write.first_block};
@@ -75,8 +79,7 @@ bool Primary::apply_patch(ClientRequest& request) {
     return false;
   }
   if (!base->is_being_read) read_patch_base(request);
-  park(std::move(request));
-  return false;
+  return wait_for(Wait::rest_of_block);
 }
 
 std::shared_ptr<PatchBase> Primary::patch_base(const RecentBlocks::Key& block) {

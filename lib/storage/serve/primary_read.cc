@@ -128,11 +128,12 @@ Layers& Primary::layers_to_read() {
   return *newest_layers_;
 }
 
-bool Primary::may_read(const wire::ReadRequest& r, const VolumeFacts& volume) const {
+std::optional<Wait> Primary::wait_to_read(const wire::ReadRequest& r,
+                                          const VolumeFacts& volume) const {
   const bool is_allowed = are_stale_reads_allowed();
   // A move ends only when its new sets may decide. They have all content, and nobody writes.
   if (volume.is_switched && (!is_allowed || map::is_in_doubt(context_.map(), r.object.volume)))
-    return false;
+    return Wait::move;
   const bool has_abandoned =
       abandoned_to_ > decided_to_ && !SP_PLANTED_BUG(serve_reads_beside_abandoned);
   const bool perhaps_decided = !may_decide() || inherits() || has_abandoned;
@@ -141,18 +142,21 @@ bool Primary::may_read(const wire::ReadRequest& r, const VolumeFacts& volume) co
   if (unsure && (!is_allowed || SP_PLANTED_BUG(serve_allowed_read_waits)) &&
       writes_open_below(volume.stand, r)) {
     SP_PROBE(serve_read_waits_for_decision);
-    return false;
+    return Wait::decision;
   }
-  if (!may_decide() && !is_allowed && !may_read_alone(r.object.volume, volume)) return false;
-  return !lacks_freeze(context_, disk_, r.object.volume, volume);
+  if (!may_decide() && !is_allowed && !may_read_alone(r.object.volume, volume))
+    return Wait::second_copy;
+  if (lacks_freeze(context_, disk_, r.object.volume, volume)) return Wait::state_copy;
+  return std::nullopt;
 }
 
 void Primary::admit_read(ClientRequest&& request) {
   const wire::ReadRequest& r = request.read;
   const VolumeFacts& volume = context_.volume(r.object.volume);
-  if (!leads() || holds_reads() || !may_read(r, volume) ||
-      !layers_to_read().ready(volume.stand, r.object.index, r.first_block, r.block_count))
-    return park(std::move(request));
+  if (const auto wait = wait_to_answer()) return park(std::move(request), *wait);
+  if (const auto wait = wait_to_read(r, volume)) return park(std::move(request), *wait);
+  if (!layers_to_read().ready(volume.stand, r.object.index, r.first_block, r.block_count))
+    return park(std::move(request), Wait::metadata);
   ++context_.counters.reads;
   auto call = std::make_unique<ReadCall>();
   call->data =
@@ -204,15 +208,15 @@ void Primary::read_done(ReadCall* raw, Result<std::vector<store::BlockRead>> rea
                  "the set has moved to another epoch");
   // Lease, epoch and fences are looked at after the versions were chosen: nobody can have decided
   // newer ones before.
-  if (!leads() || holds_reads()) {
+  if (const auto wait = wait_to_answer()) {
     SP_PROBE(serve_read_overtaken);
-    return park(std::move(call->request));
+    return park(std::move(call->request), *wait);
   }
   if (read.ok()) {
     call->complete.lay_over(call->data.mutable_bytes(), *read);
   } else if (!call->complete.empty()) {
     call->request.written_to = {};  // the damage may be in a block that is overwritten
-    return park(std::move(call->request));
+    return park(std::move(call->request), Wait::read_again);
   }
   // A volume that has moved, or was taken back, left layers that may be gone by now: what is not
   // there is no answer, here or at other copies.
@@ -221,7 +225,7 @@ void Primary::read_done(ReadCall* raw, Result<std::vector<store::BlockRead>> rea
     const VolumeId volume = call->request.read.object.volume;
     if (context_.volume(volume).stand.layer != call->layer) {
       SP_PROBE(serve_read_of_layer_that_was_left);
-      return park(std::move(call->request));
+      return park(std::move(call->request), Wait::read_again);
     }
   }
   const bool repairs = !call->careful && !disk_.failed && !SP_PLANTED_BUG(serve_answers_damage);
@@ -231,13 +235,13 @@ void Primary::read_done(ReadCall* raw, Result<std::vector<store::BlockRead>> rea
     const wire::ReadRequest& r = call->request.read;
     const Stand& stand = context_.volume(r.object.volume).stand;
     if (!layers_to_read().ready(stand, r.object.index, r.first_block, r.block_count))
-      return park(std::move(call->request));
+      return park(std::move(call->request), Wait::metadata);
     return start_read(std::move(call), false);
   }
   if (!read.ok()) {
     if (damaged) return reply(call->request, wire::DataStatus::damaged, read.error().message());
-    return park(std::move(call->request));  // the disk has failed and the epoch is about to end, or
-                                            // a copy that may help does not answer
+    // The disk has failed and the epoch is about to end, or a copy that may help does not answer.
+    return park(std::move(call->request), Wait::read_again);
   }
   wire::ReadReply body;
   body.crcs.reserve(read->size());

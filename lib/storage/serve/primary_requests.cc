@@ -17,10 +17,13 @@ void Primary::serve(ClientRequest&& request) {
   if (phase_ == Phase::stopped)
     return reply(request, DataStatus::stale_epoch, "the set has moved to another epoch");
   if (refuse_bad(request)) return;
-  if (phase_ != Phase::active || superseded_) return park(std::move(request));
+  if (phase_ != Phase::active) return park(std::move(request), Wait::activation);
+  if (superseded_) return park(std::move(request), Wait::leadership);
   if (!grants_.empty()) end_grant_of_others(request);
-  if (!request.is_write() && (waits_for_direct(request) || !passes_epoch_check(request)))
-    return park(std::move(request));
+  if (!request.is_write()) {
+    if (waits_for_direct(request)) return park(std::move(request), Wait::direct_write);
+    if (!passes_epoch_check(request)) return park(std::move(request), Wait::epoch_check);
+  }
   switch (request.kind) {
     case ClientRequest::Kind::read: return admit_read(std::move(request));
     case ClientRequest::Kind::write: return admit_write(std::move(request));
@@ -77,18 +80,19 @@ bool Primary::refuse_content(ClientRequest& request) {
   return true;
 }
 
-void Primary::park(ClientRequest request) {
+void Primary::park(ClientRequest request, Wait wait) {
   if (phase_ == Phase::stopped)
     return reply(request, DataStatus::stale_epoch, "the set has moved to another epoch");
   tell_orders();  // it may wait for their decision
   if (SP_BUGGIFY(serve_lets_nobody_wait, context_.host))
-    return reply(request, DataStatus::not_ready, waits_for());
+    return reply(request, DataStatus::not_ready, wait_text(wait, set_waits_for()));
   if (parked_.size() >= context_.tuning.waiting_max) {
     SP_PROBE(serve_too_many_requests_wait);
     return reply(request, DataStatus::busy, "too many requests wait for this set");
   }
   // Others of its client, which may not wait for this set, need not wait with it.
   request.ticket = {};
+  request.wait = wait;
   parked_.push_back(std::move(request));
 }
 
@@ -120,13 +124,13 @@ void Primary::expire_parked() {
     if (now - request.since < context_.tuning.request_parked_max)
       kept.push_back(std::move(request));
     else
-      reply(request, DataStatus::not_ready, waits_for());
+      reply(request, DataStatus::not_ready, wait_text(request.wait, set_waits_for()));
   }
   parked_ = std::move(kept);
   for (Write* write : undecided_) {
     if (write->link == 0 || now - write->since < context_.tuning.request_parked_max) continue;
     // It stays ordered; the client's retry finds it.
-    reply_write(write->link, write->request, DataStatus::not_ready, waits_for());
+    reply_write(write->link, write->request, DataStatus::not_ready, set_waits_for());
     abandon(*write);
   }
 }

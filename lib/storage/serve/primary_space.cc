@@ -45,7 +45,7 @@ bool Primary::admit_space(ClientRequest& request, const Stand& stand, uint32_t m
       (!request.early.is_zero() || is_ending_grant()) && !SP_PLANTED_BUG(direct_error_before_end);
   if (room == Space::Answer::unknown) SP_PROBE(serve_write_waits_to_know_of_room);
   if (room == Space::Answer::unknown || may_be_early) {
-    park(std::move(request));
+    park(std::move(request), room == Space::Answer::unknown ? Wait::space : Wait::direct_write);
     return false;
   }
   SP_PROBE(serve_write_refused_for_full_copy);

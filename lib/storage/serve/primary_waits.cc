@@ -10,13 +10,22 @@ namespace {
 
 constexpr auto told_after = std::chrono::seconds(1);  // younger requests are ordinary traffic
 
-std::string writes_state(DiskId disk) {
-  return "disk " + std::to_string(disk) + ": its copy of the agreed state is being written";
-}
-
 }  // namespace
 
+std::optional<Wait> Primary::wait_to_answer() const {
+  if (!leads()) return Wait::leadership;
+  if (holds_reads()) return Wait::command;
+  return std::nullopt;
+}
+
 std::string Primary::waits_for() const {
+  const std::string of_set = set_waits_for();
+  if (!of_set.empty() || parked_.empty() || context_.now() - parked_.front().since <= told_after)
+    return of_set;
+  return wait_text(parked_.front().wait, "");
+}
+
+std::string Primary::set_waits_for() const {
   switch (phase_) {
     case Phase::collecting:
     case Phase::equalizing: {
@@ -31,7 +40,8 @@ std::string Primary::waits_for() const {
       return text.empty() ? "activation" : text;
     }
     case Phase::asking:
-      return waits_for_state() ? "activation: " + writes_state(disk_.id)
+      return waits_for_state() ? "activation: disk " + std::to_string(disk_.id) +
+                                     ": its copy of the agreed state is being written"
                                : "activation: the beacons have not agreed to it";
     default: break;
   }
@@ -58,46 +68,29 @@ std::string Primary::waits_for() const {
   return overdue();
 }
 
-// Where nothing is known to be wrong: who lets the oldest write, or the oldest request, wait.
+// Who lets the oldest write wait.
 std::string Primary::overdue() const {
-  const io::Instant now = context_.now();
-  if (!undecided_.empty() && now - undecided_.front()->since > told_after) {
-    const Write& oldest = *undecided_.front();
-    std::string text = "write " + std::to_string(oldest.prepare.record.version.sequence()) + ":";
-    for (const Copy& copy : copies_) {
-      if (copy.counted && (oldest.acked & copy.bit()) == 0)
-        text += " disk " + std::to_string(copy.disk) + " has not acknowledged it,";
-    }
-    if (text.back() == ':') text += " all copies have it, and it is not decided,";
-    text.pop_back();
-    return text;
+  if (undecided_.empty() || context_.now() - undecided_.front()->since <= told_after) return "";
+  const Write& oldest = *undecided_.front();
+  std::string text = "write " + std::to_string(oldest.prepare.record.version.sequence()) + ":";
+  for (const Copy& copy : copies_) {
+    if (copy.counted && (oldest.acked & copy.bit()) == 0)
+      text += " disk " + std::to_string(copy.disk) + " has not acknowledged it,";
   }
-  if (parked_.empty() || now - parked_.front().since <= told_after) return "";
-  const ClientRequest& request = parked_.front();
-  if (holds_reads()) return "the outcome of a command that may end this leadership";
-  if (!leads()) return "the map: this disk has promised another epoch";
-  const VolumeFacts& volume = context_.volume(request.volume());
-  if ((request.is_write() || volume.is_snapshot) && disk_.keeper &&
-      disk_.keeper->holds_back(request.volume(), volume.stand.layer))
-    return writes_state(disk_.id);
-  if (!request.is_write()) {
-    return "a decision or a fence: the read of volume " +
-           std::to_string(request.read.object.volume) + " has to wait";
-  }
-  if (is_unconfirmed(request.write)) return "all servers, to learn of a new writer of the volume";
-  return "space: the free space of a copy is not known, or " + std::to_string(undecided_.size()) +
-         " writes are undecided";
+  if (text.back() == ':') text += " all copies have it, and it is not decided,";
+  text.pop_back();
+  return text;
 }
 
 void Primary::add_requests(wire::RequestNews& news) const {
   if (parked_.empty() && undecided_.empty()) return;
   const io::Instant now = context_.now();
-  const std::string why = waits_for();
+  const std::string why = set_waits_for();
   for (const ClientRequest& request : parked_) {
     wire::OpenRequest* const row = add_request(news, request, now);
     if (row == nullptr) continue;
     row->disk = disk_.id;
-    row->waits_for = why.empty() ? "an earlier request of its disk set" : why;
+    row->waits_for = wait_text(request.wait, why);
   }
   for (const Write* write : undecided_) {
     wire::OpenRequest* const row = news.add((now - write->since).count());

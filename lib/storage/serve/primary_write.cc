@@ -22,7 +22,7 @@ void Primary::admit_write(ClientRequest&& request) {
     ++context_.counters.duplicates;
     if (*version <= decided_to_) {
       SP_PROBE(serve_retry_answered_from_memory);
-      if (!leads()) return park(std::move(request));
+      if (!leads()) return park(std::move(request), Wait::leadership);
       return reply(request, wire::DataStatus::ok, "");
     }
     Write* const write = find_write(*version);
@@ -37,23 +37,15 @@ void Primary::admit_write(ClientRequest&& request) {
   if (request.patch && !apply_patch(request)) return;
   if (w.discard && discards_nothing(w)) {
     // As of a read: whatever was looked at, nobody else can have ordered anything before now.
-    if (!leads() || holds_reads() || !passes_epoch_check(request)) return park(std::move(request));
+    if (const auto wait = wait_to_answer()) return park(std::move(request), *wait);
+    if (!passes_epoch_check(request)) return park(std::move(request), Wait::epoch_check);
     SP_PROBE(serve_discard_of_nothing);
     // A copy of it that comes late must not take away what is written next.
     if (!known.full(context_.tuning.operations_per_attachment_max))
       known.add(w.operation, decided_to_);
     return reply(request, wire::DataStatus::ok, "");
   }
-  // A discard may need records for holes and for the note before it.
-  const uint32_t most = context_.tuning.undecided_max;
-  const size_t records = w.discard ? std::min(most, layers_->content().notes().any() ? 3u : 2u) : 1;
-  if (!may_decide() || !leads() || undecided_.size() + records > most)
-    return park(std::move(request));
-  if (is_unconfirmed(w)) return park(std::move(request));
-  if (is_held(w.object.volume)) {
-    SP_PROBE(serve_write_held_by_cut);
-    return park(std::move(request));
-  }
+  if (const auto wait = wait_to_order(w)) return park(std::move(request), *wait);
   // The oldest one is taken always: until it is answered nothing is forgotten.
   const uint32_t kept = context_.tuning.operations_per_attachment_max;
   if (w.operation != w.oldest_open_operation && known.full(kept)) {
@@ -64,10 +56,11 @@ void Primary::admit_write(ClientRequest&& request) {
   const Stand& stand = context_.volume(w.object.volume).stand;
   // Else the disks alone would show the volume without this write.
   if (disk_.keeper && disk_.keeper->holds_back(w.object.volume, stand.layer))
-    return park(std::move(request));
+    return park(std::move(request), Wait::state_copy);
+  const Wait unknown = inherits() ? Wait::decision : Wait::metadata;
   store::BlockSet uncovered;
   if (w.discard && !stand.below.empty()) {
-    if (!holes_known(stand, w.object.index)) return park(std::move(request));
+    if (!holes_known(stand, w.object.index)) return park(std::move(request), unknown);
     uncovered = layers_->uncovered(stand, w.object.index, w.first_block, w.block_count);
   }
   const ObjectId top{stand.layer, w.object.index};
@@ -79,7 +72,8 @@ void Primary::admit_write(ClientRequest&& request) {
   std::optional<stripe::Note> note;
   if (w.discard) {
     const Status known = note_without(top, run_of(w.first_block, w.block_count), note);
-    if (!known.ok() && known.error().code() != Code::damaged) return park(std::move(request));
+    if (!known.ok() && known.error().code() != Code::damaged)
+      return park(std::move(request), unknown);
     if (!known.ok()) return reply(request, wire::DataStatus::damaged, known.error().message());
   }
   const uint32_t marks = (uncovered.any() ? 1 : 0) + (note && !note->parts.empty() ? 1 : 0);
@@ -91,6 +85,19 @@ void Primary::admit_write(ClientRequest&& request) {
     send_ordered(new_note(top, *note));
   }
   order(std::move(request), stand.layer);
+}
+
+std::optional<Wait> Primary::wait_to_order(const wire::WriteRequest& w) {
+  if (!may_decide()) return Wait::min_copies;
+  if (!leads()) return Wait::leadership;
+  // A discard may need records for holes and for the note before it.
+  const uint32_t most = context_.tuning.undecided_max;
+  const size_t records = w.discard ? std::min(most, layers_->content().notes().any() ? 3u : 2u) : 1;
+  if (undecided_.size() + records > most) return Wait::window;
+  if (is_unconfirmed(w)) return Wait::new_writer;
+  if (!is_held(w.object.volume)) return std::nullopt;
+  SP_PROBE(serve_write_held_by_cut);
+  return Wait::cut;
 }
 
 // What the block holds after all that is ordered. None: that is not known without a read.
