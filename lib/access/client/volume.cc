@@ -188,6 +188,7 @@ std::optional<Error> VolumeImpl::refusal(Kind kind, uint64_t offset, uint64_t si
 }
 
 void VolumeImpl::start(Operation&& asked, uint64_t size) {
+  check_counts();
   const auto operation = std::make_shared<Operation>(std::move(asked));
   const Kind kind = operation->kind;
   const uint64_t offset = operation->offset;
@@ -419,6 +420,7 @@ wire::WriteRequest VolumeImpl::make_write(Piece& piece, const Route& route) {
   body.first_block = piece.first_block;
   body.block_count = piece.block_count;
   body.attachment = {client_, options_.generation};
+  SP_ASSERT(is_open_number(piece.number));
   body.operation = piece.number;
   if (SP_PLANTED_BUG(client_numbers_retries_anew)) body.operation += uint64_t{piece.attempts} << 32;
   body.oldest_open_operation = oldest_open_of(piece, route.set);
@@ -493,6 +495,7 @@ void VolumeImpl::arm() {
 }
 
 void VolumeImpl::wake() {
+  check_invariants();
   const auto keep = shared_from_this();
   const io::Instant now = host_.clock.now();
   for (auto& [id, piece] : pieces_) {
@@ -512,6 +515,7 @@ void VolumeImpl::wake() {
 }
 
 void VolumeImpl::map_changed() {
+  check_invariants();
   servers_->map_changed(member_->map());
   (void)volume();
   follow_moves();

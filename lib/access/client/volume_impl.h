@@ -199,6 +199,12 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   void found_room(), try_roomless();
   void say_room(const std::string& why);
   void number_anew(Piece& piece);
+  // volume_invariants.cc
+  void check_counts() const;  // in constant time
+  void check_invariants() const;
+  void check_states() const;
+  void check_writes() const;
+  bool is_open_number(uint64_t number) const;
   // withdrawal.cc
   void withdraw_soon(uint64_t id);
 

@@ -73,7 +73,9 @@ void VolumeImpl::outcome(Piece& piece, wire::DataStatus status,
       return rest(piece, false, text);
     case wire::DataStatus::fenced: return fence(text);
     case wire::DataStatus::damaged: return finish(piece, Error(Code::damaged, text));
-    case wire::DataStatus::no_space: return wait_for_room(piece, text);
+    case wire::DataStatus::no_space:
+      if (piece.number == 0) return rest(piece, false, "an answer without sense");
+      return wait_for_room(piece, text);
     case wire::DataStatus::invalid: return finish(piece, Error(Code::invalid, text));
     case wire::DataStatus::garbled: return write_garbled(piece, text);
     case wire::DataStatus::changed: return finish(piece, Error(Code::stale, text));

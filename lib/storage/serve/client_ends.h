@@ -1,6 +1,6 @@
 // ClientEnds: when the process of each client has ended last, by the maps that this server has
 // seen. Its attachments stay, but nobody waits for its open writes any more. So for reads, its end
-// counts like a fence (Primary::may_read). A value.
+// counts like a fence (Primary::may_read_alone). A value.
 #pragma once
 #include <map>
 

@@ -1,6 +1,6 @@
 // Fences: what one process knows, of one disk set, about writes that may still appear though their
 // attachment is gone. Every server with a copy keeps it, whether it leads or not, so that it can
-// answer reads when it is left alone; Primary::may_read has the argument.
+// answer reads when it is left alone; Primary::may_read_alone has the argument.
 //
 // Fences are dated by ended_count() of the first map that shows them. They are *settled* up to a
 // count when each write to the set of an attachment that had ended by then is on all complete

@@ -205,6 +205,7 @@ void Primary::peer_ready(ServiceId server) {
 
 void Primary::tick() {
   if (phase_ == Phase::stopped) return;
+  check_invariants();
   drive();
   if (phase_ == Phase::active || phase_ == Phase::equalizing) check_overdue();
   if (!undecided_.empty()) advance();

@@ -110,6 +110,10 @@ class Primary : public std::enable_shared_from_this<Primary> {
   void forget_operations();
   bool definite(const Status& status) const;
   bool attachment_valid(VolumeId volume, const wire::AttachmentId& attachment) const;
+  // primary_invariants.cc
+  size_t own_undecided() const;
+  void check_invariants() const;
+  void check_each_record() const;
   // primary_waits.cc
   std::optional<Wait> wait_to_answer() const;  // from its own copy alone
   std::string set_waits_for() const;           // empty: nothing is known to be wrong
