@@ -29,6 +29,7 @@ uint64_t objects_mark(uint64_t total, Use use) {
       return std::min(before_growth, percent_of(total, limits::fill_percent_incoming));
     case Use::growth: return left_of(total, 8 * step);
     case Use::rewrite: return left_of(total, 7 * step);
+    case Use::ghost_overwrite: return left_of(total, 5 * step);
     case Use::hole: return left_of(total, 4 * step);
     case Use::overwrite: return UINT64_MAX;
   }
@@ -60,6 +61,7 @@ uint64_t Marks::of(Use use) const {
     case Use::incoming: return incoming;
     case Use::growth: return total_ - headroom_;
     case Use::rewrite: return total_ - headroom_ * 8 / 10;
+    case Use::ghost_overwrite:
     case Use::hole: return total_ - reserve_ * 3 / 2;
     case Use::overwrite: return total_ - reserve_;
   }
@@ -80,7 +82,7 @@ uint64_t Marks::left(const wire::DiskFill& fill, Use use) const {
 uint64_t Marks::least_part(uint64_t left, Use use) const {
   if (use == Use::growth && left > 0)
     return std::min<uint64_t>(limits::io_blocks_max, 2 * reserve_for_each());
-  if (use == Use::overwrite && headroom_ > limits::io_blocks_max)
+  if ((use == Use::overwrite || use == Use::ghost_overwrite) && headroom_ > limits::io_blocks_max)
     return std::min<uint64_t>(limits::io_blocks_max, left);
   return 0;
 }

@@ -6,7 +6,8 @@
 //   95 %    volumes that grow
 //   96 %    single blocks, over what a volume has in a snapshot or in a stripe
 //   97 %    urgent recovery and new stripes; the store enforces this (store/bounds.h)
-//   98.5 %  holes and notes, which a discard writes before it frees anything
+//   98.5 %  holes and notes, which a discard writes before it frees anything, and overwrites of
+//           what lies in a deleted snapshot, which is swept when they are decided
 //   99 %    overwrites, which free as much as they take
 //
 // Nothing that stays can take the space of overwrites. The last 1 % is for writes that were ordered
@@ -20,7 +21,15 @@
 namespace sp::serve {
 
 // In the order in which they are refused.
-enum class Use : uint8_t { incoming_beside_trash, incoming, growth, rewrite, hole, overwrite };
+enum class Use : uint8_t {
+  incoming_beside_trash,
+  incoming,
+  growth,
+  rewrite,
+  ghost_overwrite,
+  hole,
+  overwrite
+};
 
 // All figures are blocks.
 class Marks {

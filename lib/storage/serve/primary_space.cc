@@ -37,6 +37,7 @@ bool Primary::admit_space(ClientRequest& request, const Stand& stand, uint32_t m
   if (room != Space::Answer::enough && !w.discard) {
     const std::optional<Use> real = use_of(request, stand);
     room = real ? room_for(w.block_count, disk, *real) : Space::Answer::unknown;
+    if (room == Space::Answer::enough) request.use = *real;
   }
   if (room == Space::Answer::enough) return true;
   context_.decisions.hurry();  // a copy frees what was overwritten when it hears of the decision
@@ -62,6 +63,11 @@ std::optional<Use> Primary::use_of(const ClientRequest& request, const Stand& st
   Content& content = layers_->content();
   if (content.plain(top, w.first_block, w.block_count).count() == w.block_count)
     return SP_PLANTED_BUG(serve_refuses_overwrites) ? request.use : Use::overwrite;
+  const auto frees = upkeep_->frees_as_much(top, w.first_block, w.block_count);
+  // The holes of very many clones may never be in memory at once, so this wait has an end.
+  if (!frees && context_.now() - request.since < limits::copy_timeout) return std::nullopt;
+  if (frees.value_or(false) && !SP_PLANTED_BUG(serve_counts_deleted_snapshots))
+    return Use::ghost_overwrite;
   // The heartbeats and locks of hosts must outlive a snapshot.
   if (request.use != Use::growth || w.block_count > 1 || SP_PLANTED_BUG(serve_refuses_rewrites))
     return request.use;

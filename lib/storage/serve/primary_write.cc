@@ -190,6 +190,7 @@ void Primary::order(ClientRequest&& request, VolumeId layer) {
   operations_.add(w.attachment, w.operation, record.version);
   if (request.wants_grant) open_grant(request, write);
   if (!request.early.is_zero()) order_direct(request, write);
+  if (request.use == Use::ghost_overwrite) upkeep_->sweep_behind(record);
   send_ordered(write);
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,12 @@ class SetUpkeep {
   virtual bool copy_failed(DiskId disk, const std::string& why) = 0;
   virtual void discards_forgotten() = 0;  // by the primary's disk
   virtual void stop() = 0;
+
+  // Whether a write of these blocks would free as many: each has plain content in its layer, or in
+  // a deleted snapshot where nobody else sees it. Nothing: that is not known yet.
+  virtual std::optional<bool> frees_as_much(ObjectId top, uint16_t first, uint16_t count) = 0;
+  // What this write hides of deleted snapshots is freed as soon as it is decided.
+  virtual void sweep_behind(const wire::CopyRecord& write) = 0;
 
   // Of map::merges_of, the id of a trim, or Coding::ending: nothing is left, and it stays so.
   virtual bool is_empty(VolumeId id) const = 0;

@@ -17,11 +17,16 @@ class Ghosts {
   // While the primary may decide, and everything of earlier epochs is decided.
   void tick() {
     trimmer_.tick();
+    progress();
     if (sweeper_.busy()) return;
     mergers_turn_ = merger_.busy() || !mergers_turn_;
     if (!mergers_turn_ || !merger_.tick()) sweeper_.tick();
   }
   void interrupt() { merger_.interrupt(); }  // when it may not
+  void progress() {                          // something may have been decided
+    if (sweeper_.is_hurried() && !merger_.busy()) sweeper_.sweep_hurried();
+  }
+  Sweeper& sweeper() { return sweeper_; }
   // Of map::merges_of, or the id of a trim.
   bool is_empty(VolumeId id) const { return merger_.is_empty(id) || trimmer_.is_over(id); }
 

@@ -103,6 +103,7 @@ void SetWork::ordered(const wire::CopyRecord& record) {
 
 void SetWork::progress() {
   for (auto& joiner : joiners_) joiner->progress();
+  ghosts_.progress();
   loans_.progress();
   thaw_.progress();
 }

@@ -26,6 +26,10 @@ class SetWork final : public SetUpkeep {
   bool copy_failed(DiskId disk, const std::string& why) override;
   void discards_forgotten() override;
   void stop() override;
+  std::optional<bool> frees_as_much(ObjectId top, uint16_t first, uint16_t count) override {
+    return ghosts_.sweeper().frees_as_much(top, run_of(first, count));
+  }
+  void sweep_behind(const wire::CopyRecord& write) override { ghosts_.sweeper().hurry(write); }
   bool is_empty(VolumeId id) const override;
   void add_tasks(std::map<DiskId, wire::TaskReport>& tasks) const override;
   std::string open_work() const override;

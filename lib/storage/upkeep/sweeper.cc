@@ -8,7 +8,8 @@
 namespace sp::upkeep {
 
 namespace {
-constexpr uint32_t tries_max = 50;  // of one object, one each tick
+constexpr uint32_t tries_max = 50;    // of one object, one each tick
+constexpr size_t hurried_max = 4096;  // further writes are left to the next pass
 
 // All sets of a large disk at once would look at hundreds of thousands of objects in one turn.
 io::Duration turn_of(SetId set) {
@@ -56,6 +57,38 @@ void Sweeper::tick() {
   if (std::exchange(again_, false)) return;
   if (!left_out_) swept_to_ = sweeping_to_;
   next_ = now + limits::sweep_interval;
+}
+
+std::optional<bool> Sweeper::frees_as_much(ObjectId top, const BlockSet& blocks) const {
+  const map::Map& map = primary_.context().map();
+  BlockSet left = blocks & ~orders_.content().plain(top);
+  for (ObjectId object = top; left.any();) {
+    const VolumeId ghost = map::parent_of(map, object.volume);
+    if (ghost == 0 || !map::is_ghost(map, ghost)) return false;
+    const auto covered = primary_.is_sure() ? primary_.layers().covered(object) : std::nullopt;
+    if (!covered) return std::nullopt;
+    if ((*covered & left).any()) return false;  // by a hole, or by a stripe
+    const auto gone = hidden(ghost, object, left);
+    if (!gone) return std::nullopt;
+    if (*gone != left) return false;
+    object.volume = ghost;
+    left &= ~orders_.content().plain(object);
+  }
+  return true;
+}
+
+void Sweeper::hurry(const wire::CopyRecord& write) {
+  if (hurried_.size() < hurried_max) hurried_.emplace_back(write.version, write.object);
+}
+
+// An object of which not all is known just now is left to the next pass.
+void Sweeper::sweep_hurried() {
+  if (!primary_.is_sure()) return;
+  if (!busy()) ordered_.clear();
+  while (!hurried_.empty() && hurried_.front().first <= primary_.decided_to()) {
+    if (!step(hurried_.front().second) && orders_.room() == 0) return;
+    hurried_.pop_front();
+  }
 }
 
 // What an object that has changed hides of the ghosts below it. False: not all is known yet.

@@ -3,8 +3,10 @@
 // them has written over or discarded, by ordinary discards, so that all copies lose them.
 //
 // It goes through the objects that have changed since it last did, a few with each tick; through
-// all of them when there are other ghosts, or their children are others, and in a new epoch.
+// all of them when there are other ghosts, or their children are others, and in a new epoch. On a
+// full disk an overwrite borrows its space, so its object is swept as soon as the write is decided.
 #pragma once
+#include <deque>
 #include <map>
 
 #include "storage/serve/layers.h"
@@ -21,6 +23,11 @@ class Sweeper {
   // The blocks of this object that none of the ghost's children shows. Nothing: not all is known
   // yet.
   std::optional<BlockSet> unseen(VolumeId ghost, uint32_t index) const;
+  // As SetUpkeep::frees_as_much and sweep_behind.
+  std::optional<bool> frees_as_much(ObjectId top, const BlockSet& blocks) const;
+  void hurry(const wire::CopyRecord& write);
+  bool is_hurried() const { return !hurried_.empty(); }
+  void sweep_hurried();
 
  private:
   bool step(ObjectId object);
@@ -39,6 +46,7 @@ class Sweeper {
   Version ordered_to_;                    // nothing more before that is decided
   std::map<ObjectId, BlockSet> ordered_;  // discards of their blocks, since then
   io::Instant next_;
+  std::deque<std::pair<Version, ObjectId>> hurried_;  // writes, ascending
 };
 
 }  // namespace sp::upkeep
