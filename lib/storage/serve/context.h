@@ -62,6 +62,10 @@ struct LocalDisk : std::enable_shared_from_this<LocalDisk> {
   std::map<GroupId, SetCount> set_counts;            // see serve/splits.h
   std::shared_ptr<struct LayerMemory> layer_memory;  // see serve/layers.h
 
+  uint8_t fill_percent() const {
+    const store::Space space = store->space();
+    return static_cast<uint8_t>(space.blocks_used * 100 / space.blocks_total);
+  }
   Replica& replica(io::Host& host, SetId set) {
     auto& place = replicas[set];
     if (!place) place = std::make_unique<Replica>(host, *store, id, set);

@@ -31,9 +31,9 @@ void Census::tick() {
   looks -= static_cast<uint32_t>(objects.size());
   for (const ObjectId object : objects) set_.notes().ready_soon(object);  // side by side
   const SetId band = map::column_of_set(set_.id(), coding->data).band;
-  wire::Propose message{stripe::coder_set(band, coding->data), {}};
+  wire::Propose message{stripe::coder_set(band, coding->data), {}, set_.disk().fill_percent()};
   for (const ObjectId object : objects) {
-    if (!visit(object, *coding, message.units)) break;
+    if (!visit(object, *coding, message)) break;
     cursor_ = object;
     ++objects_;
   }
@@ -43,8 +43,7 @@ void Census::tick() {
 }
 
 // False: with the next tick.
-bool Census::visit(ObjectId object, const map::Coding& coding,
-                   std::vector<wire::Proposal>& proposals) {
+bool Census::visit(ObjectId object, const map::Coding& coding, wire::Propose& message) {
   if (set_.context().map().is_deleted(object.volume)) return true;
   const BlockSet plain = set_.content().plain(object);
   if (stripe::kind_of(object) == stripe::Kind::holes) {
@@ -69,10 +68,14 @@ bool Census::visit(ObjectId object, const map::Coding& coding,
   counting_.blocks_coded += counts;
   counting_.blocks_wasted += had - counts;
   counting_.blocks_noted += parts > 0 ? 1 : 0;
-  const bool worth_asking =
-      (quiet && plain.any()) || stripe::is_wasteful(had, counts) || parts >= stripe::shelves - 1;
-  if (set_.ending() == 0 && moves && worth_asking && !is_merged(object.volume))
-    proposals.push_back({set_.unit(object, coding.data), set_.shift(object)});
+  if (set_.ending() != 0 || !moves) return true;
+  const bool is_wasteful = stripe::is_wasteful(had, counts, message.fill_percent);
+  const bool has_more = (quiet && plain.any()) || parts >= stripe::shelves - 1;
+  // A merge of coded blocks needs free space, so a nearly full disk does not wait for it.
+  const bool is_pressed = is_wasteful && message.fill_percent >= limits::fill_percent_warning;
+  if (is_pressed || ((is_wasteful || has_more) && !is_merged(object.volume)))
+    message.units.push_back({set_.unit(object, coding.data), set_.shift(object),
+                             is_wasteful ? stripe::minor_waste_percent(had, counts) : uint8_t{0}});
   return true;
 }
 

@@ -4,7 +4,6 @@
 // every ten minutes. Thread rule: one reactor.
 #pragma once
 #include <optional>
-#include <vector>
 
 #include "cluster/wire/stripe_messages.h"
 #include "storage/upkeep/thaw.h"
@@ -19,7 +18,7 @@ class Census {
   void add_to(wire::CodedNews& news) const;  // the last whole count, if there is one
 
  private:
-  bool visit(ObjectId object, const map::Coding& coding, std::vector<wire::Proposal>& proposals);
+  bool visit(ObjectId object, const map::Coding& coding, wire::Propose& message);
   void catch_up();
   bool is_merged(VolumeId layer) const;
   void end_pass();

@@ -20,7 +20,11 @@ Coder::Coder(Context& context, std::function<SetWork*(SetId)> find)
     : context_(context), find_(std::move(find)), pace_(context) {
   Exchange& exchange = context.exchange;
   exchange.listen<wire::Propose>([this](const wire::Propose& told) {
-    for (const wire::Proposal& proposal : told.units) add({told.set, proposal});
+    for (const wire::Proposal& proposal : told.units) {
+      const auto rank =
+          static_cast<uint8_t>(proposal.waste_percent == 0 ? 0 : 100 - proposal.waste_percent);
+      add({told.set, {proposal.unit, proposal.shift}}, {rank, told.fill_percent});
+    }
     begin_more();
   });
   exchange.serve<wire::Lend>([this](const wire::Lend& request, const Buffer&, const auto& answer) {
@@ -38,11 +42,25 @@ Coder::Coder(Context& context, std::function<SetWork*(SetId)> find)
       });
 }
 
-void Coder::add(const Task& task) {
+void Coder::add(const Task& task, Urge urge) {
   const auto rest = resting_.find(task);
   if (rest != resting_.end() && context_.now() < rest->second.until) return;
-  if (queued_.size() < queued_max && !makers_.contains(task) && queued_.insert(task).second)
-    queues_[task.first.group].push_back(task);
+  if (makers_.contains(task)) return;
+  if (const auto known = queued_.find(task); known != queued_.end()) {
+    known->second.fill_percent = std::max(known->second.fill_percent, urge.fill_percent);
+    return;
+  }
+  if (queued_.size() == queued_max && !drop_worse(task.first.group, urge.rank)) return;
+  queued_.emplace(task, urge);
+  queues_[task.first.group].emplace(urge.rank, task);
+}
+
+// Else a flood of stripes with little waste would keep all others out of the queue.
+bool Coder::drop_worse(GroupId group, uint8_t rank) {
+  const auto queue = queues_.find(group);
+  if (queue == queues_.end() || queue->second.rbegin()->first <= rank) return false;
+  queued_.erase(queue->second.extract(std::prev(queue->second.end())).mapped());
+  return true;
 }
 
 void Coder::tick() {
@@ -51,7 +69,7 @@ void Coder::tick() {
   surveys_ = surveys_of_tick;
   for (const auto& [task, maker] : decltype(makers_)(makers_)) maker->tick();
   for (auto& [task, rest] : resting_)
-    if (now >= rest.until && std::exchange(rest.waits, false)) add(task);
+    if (now >= rest.until && std::exchange(rest.waits, false)) add(task, rest.urge);
   std::erase_if(resting_, [&](const auto& entry) {
     return now - entry.second.until > context_.tuning.coder_rest_max &&
            !queued_.contains(entry.first) && !makers_.contains(entry.first);
@@ -77,15 +95,14 @@ void Coder::begin_more() {
       continue;
     }
     idle = 0;
-    const Task task = next->second.front();
-    next->second.pop_front();
+    const Task task = next->second.extract(next->second.begin()).mapped();
     if (next->second.empty()) queues_.erase(next);
-    queued_.erase(task);
-    if (codes) begin(task);
+    const Urge urge = queued_.extract(task).mapped();
+    if (codes) begin(task, urge);
   }
 }
 
-void Coder::begin(const Task& task) {
+void Coder::begin(const Task& task, Urge urge) {
   const map::Map& map = context_.map();
   const auto& [set, proposal] = task;
   const uint32_t k = map::coding_of(map, set.group)->data;
@@ -105,17 +122,19 @@ void Coder::begin(const Task& task) {
   if (number.is_zero()) return;
   --surveys_;
   const auto maker = std::make_shared<StripeMaker>(
-      context_, pace_, *band, proposal, number,
+      context_, pace_, *band, proposal, urge.fill_percent, number,
       [this, coder = set] {
         SetWork* const now = find_(coder);
         return now == nullptr ? Version() : now->next_number();
       },
-      [this, task](bool made, const std::string& why_not) { ended(task, made, why_not); });
+      [this, task, urge](bool made, const std::string& why_not) {
+        ended(task, urge, made, why_not);
+      });
   makers_.emplace(task, maker);
   maker->start();
 }
 
-void Coder::ended(const Task& task, bool made, const std::string& why_not) {
+void Coder::ended(const Task& task, Urge urge, bool made, const std::string& why_not) {
   makers_.erase(task);
   if (made) troubles_.erase(task.first.group);
   if (why_not.empty()) {
@@ -123,6 +142,7 @@ void Coder::ended(const Task& task, bool made, const std::string& why_not) {
   } else if (resting_.size() < resting_max || resting_.contains(task)) {
     SP_PROBE(upkeep_stripe_given_up);
     Rest& rest = resting_[task];
+    rest.urge = urge;
     const io::Duration longest = context_.tuning.coder_rest_max;
     // One that is refused once, as an object was being written, is no trouble.
     if (rest.pause > io::Duration::zero()) troubles_[task.first.group] = why_not;

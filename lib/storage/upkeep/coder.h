@@ -3,12 +3,11 @@
 // ask to the primaries here.
 //
 // Proposals are hints: one that is lost comes again with the next census (upkeep/census.h). A unit
-// that was given up rests, longer each time. Thread rule: one reactor.
+// that was given up rests, longer each time. What only a nearly full disk makes worth the work
+// comes last, the worst of it first. Thread rule: one reactor.
 #pragma once
-#include <deque>
 #include <functional>
 #include <map>
-#include <set>
 
 #include "storage/upkeep/stripe_maker.h"
 
@@ -27,23 +26,29 @@ class Coder {
   size_t at_work() const { return makers_.size(); }
 
  private:
-  using Task = std::pair<SetId, wire::Proposal>;
+  using Task = std::pair<SetId, wire::Proposal>;  // without its waste
+  struct Urge {
+    uint8_t rank = 0;  // the lowest goes first
+    uint8_t fill_percent = 0;
+  };
   struct Rest {
+    Urge urge;
     io::Duration pause{};
     io::Instant until;
     bool waits = true;  // to be tried again then
   };
 
-  void add(const Task& task);
+  void add(const Task& task, Urge urge);
+  bool drop_worse(GroupId group, uint8_t rank);
   void begin_more();
-  void begin(const Task& task);
-  void ended(const Task& task, bool made, const std::string& why_not);
+  void begin(const Task& task, Urge urge);
+  void ended(const Task& task, Urge urge, bool made, const std::string& why_not);
 
   Context& context_;
   std::function<SetWork*(SetId)> find_;
   CodingPace pace_;
-  std::map<GroupId, std::deque<Task>> queues_;
-  std::set<Task> queued_;
+  std::map<GroupId, std::multimap<uint8_t, Task>> queues_;  // by rank, then by arrival
+  std::map<Task, Urge> queued_;
   std::map<Task, std::shared_ptr<StripeMaker>> makers_;
   std::map<Task, Rest> resting_;
   std::map<GroupId, std::string> troubles_;

@@ -4,6 +4,7 @@
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/field_codec.h"
+#include "cluster/stripe/worth.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 #include "storage/serve/columns.h"
@@ -78,12 +79,33 @@ void Keeper::map_changed(const std::vector<map::Change>& changes) {
 void Keeper::tick() {
   if (std::exchange(follows_all_, false)) follow_all();
   for (const SetId band : std::exchange(bands_changed_, {})) follow(band);
+  follow_fills();
   while (!waiting_.empty() && waiting_.begin()->first <= context_.now()) {
     const Key key = waiting_.begin()->second;
     plan(key, duties_.at(key));
   }
   start_some();
   count_blocks();
+}
+
+// Waste that was left alone is looked at again when a disk has become fuller. A fill that wavers
+// around a step begins one pass only.
+void Keeper::follow_fills() {
+  constexpr uint32_t wavering_percent = 1;
+  if (duties_.empty()) return;
+  for (const auto& [id, disk] : context_.disks) {
+    if (disk->failed) continue;
+    const uint32_t fill = disk->fill_percent(), one_in = stripe::waste_one_in(fill);
+    uint32_t& before = waste_one_in_.try_emplace(id, one_in).first->second;
+    before = std::min(before, stripe::waste_one_in(fill + wavering_percent));
+    if (one_in <= before) continue;
+    before = one_in;
+    for (auto& [key, duty] : duties_) {
+      if (key.first != id) continue;
+      duty.pass_again = true;
+      if (!duty.turn) plan(key, duty);
+    }
+  }
 }
 
 // A disk may be back for which some have waited.

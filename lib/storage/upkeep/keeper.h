@@ -2,10 +2,11 @@
 // disk of this server is, or is to be. One for each server.
 //
 // A *pass* goes over all units of a column in steps (upkeep/keeper_step.h): at once after a start
-// and after a change of the band's row, else each Tuning::keeper_period. Single units are looked at
-// when somebody says so. A disk that is to be the column says ColumnFilled after a pass under one
-// revision that has left nothing to make: a primary that has answered by that row gives and seals
-// no loan by an older one, so nothing can be missing.
+// and after a change of the band's row, when its disk tolerates less waste (stripe/worth.h), else
+// each Tuning::keeper_period. Single units are looked at when somebody says so. A disk that is to
+// be the column says ColumnFilled after a pass under one revision that has left nothing to make: a
+// primary that has answered by that row gives and seals no loan by an older one, so nothing can be
+// missing.
 //
 // At most Tuning::recoveries steps run at a time, first those of bands that lack two columns.
 // Thread rule: one reactor. It ends before its Context, and after the stores.
@@ -75,6 +76,7 @@ class Keeper {
   };
 
   // keeper.cc
+  void follow_fills();
   void follow_all();
   void follow(SetId band);
   void follow(const Key& key);
@@ -107,6 +109,7 @@ class Keeper {
   uint32_t compares_ = 0;     // of the steps
   bool follows_all_ = true;
   std::set<SetId> bands_changed_;
+  std::map<DiskId, uint32_t> waste_one_in_;  // by which its columns were last looked through
   std::set<Key> uncounted_;
   std::optional<Count> count_;
   Key counted_last_;

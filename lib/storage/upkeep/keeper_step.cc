@@ -4,6 +4,7 @@
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/split_rules.h"
+#include "cluster/stripe/worth.h"
 #include "platform/base/planted.h"
 #include "storage/serve/columns.h"
 #include "storage/upkeep/column_maker.h"
@@ -100,18 +101,21 @@ void KeeperStep::drop(const Seat& seat) {
   here_.clear();
 }
 
-// Members that name a stripe no more know nothing of the waste in it.
+// Members that name a stripe no more know nothing of the waste in it, and no member knows how full
+// the disk of another column is.
 void KeeperStep::propose(const Seat& seat) {
-  if (seat.column.position != seat.k() || !seat.serves()) return;
-  wire::Propose message{stripe::coder_set(seat.column.band, seat.k()), {}};
+  const uint8_t fill = seat.disk.fill_percent();
+  const bool is_its_turn = seat.column.position == seat.k() || fill >= limits::fill_percent_warning;
+  if (!is_its_turn || !seat.serves()) return;
+  wire::Propose message{stripe::coder_set(seat.column.band, seat.k()), {}, fill};
   if (map::ending_of(context_.map(), message.set) != 0) return;
   for (const auto& [stripe, need] : needs_.stripes) {
-    const wire::Proposal proposal{stripe.unit, need.shift};
-    if (need.lent || need.counts * 3 >= need.all * 2u || needs_.unknown.contains(stripe.unit) ||
-        message.units.size() == wire::proposals_max)
+    if (need.lent || !stripe::is_wasteful(need.all, need.counts, fill) ||
+        needs_.unknown.contains(stripe.unit) || message.units.size() == wire::proposals_max)
       continue;
-    if (message.units.empty() || message.units.back() != proposal)
-      message.units.push_back(proposal);
+    if (message.units.empty() || message.units.back().unit != stripe.unit)
+      message.units.push_back(
+          {stripe.unit, need.shift, stripe::minor_waste_percent(need.all, need.counts)});
   }
   if (!message.units.empty()) context_.exchange.tell(leader_of(context_, message.set), message);
 }

@@ -15,11 +15,13 @@ namespace sp::upkeep {
 using wire::LendMode;
 
 StripeMaker::StripeMaker(Context& context, CodingPace& pace, const map::Band& band,
-                         wire::Proposal what, Version number, TakeNumber take_number, Ended ended)
+                         wire::Proposal what, uint8_t fill_percent, Version number,
+                         TakeNumber take_number, Ended ended)
     : context_(context),
       pace_(pace),
       band_(band),
       k_(static_cast<uint32_t>(band.columns.size()) - map::parity_columns),
+      fill_percent_(fill_percent),
       stripe_{what.unit, 0, number},
       take_number_(std::move(take_number)),
       ended_(std::move(ended)),
@@ -86,6 +88,7 @@ void StripeMaker::member_answered(uint32_t position, const wire::LendReply& repl
 
 void StripeMaker::surveyed() {
   stripe::Survey survey;
+  survey.fill_percent = fill_percent_;
   std::map<Version, uint32_t> stored;
   for (const wire::LendReply& reply : replies_) {
     survey.members.push_back({reply.quiet, reply.coded});

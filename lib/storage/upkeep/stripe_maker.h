@@ -28,9 +28,9 @@ class StripeMaker : public std::enable_shared_from_this<StripeMaker> {
 
   using TakeNumber = std::function<Version()>;  // for the stripe; zero: none now
 
-  // `number` serves for the survey.
+  // `fill_percent`: of the disk of the server that proposes. `number` serves for the survey.
   StripeMaker(Context& context, CodingPace& pace, const map::Band& band, wire::Proposal what,
-              Version number, TakeNumber take_number, Ended ended);
+              uint8_t fill_percent, Version number, TakeNumber take_number, Ended ended);
 
   void start();
   void tick();
@@ -60,6 +60,7 @@ class StripeMaker : public std::enable_shared_from_this<StripeMaker> {
   CodingPace& pace_;
   map::Band band_;
   uint32_t k_;
+  uint8_t fill_percent_;
   stripe::Stripe stripe_;
   TakeNumber take_number_;
   Ended ended_;  // none: it is over

@@ -160,3 +160,18 @@ TEST_CASE("a unit is coded when that saves a tenth, and anew when a third is was
   CHECK(worth(stuck) == Worth::nothing);
   for (uint64_t turn = 0; turn < shelves; ++turn) CHECK(free_shelf(of(0, 0, 0, 11), turn) == 2);
 }
+
+TEST_CASE("a nearly full disk tolerates less waste, but thaws nothing for it") {
+  const auto at = [](uint8_t fill_percent, uint32_t first, uint32_t second, uint32_t stored) {
+    return worth(Survey{{{0, first}, {0, second}}, 1, stored, false, fill_percent});
+  };
+  CHECK(at(84, 448, 448, 1024) == Worth::nothing);
+  CHECK(at(85, 448, 448, 1024) == Worth::all);
+  CHECK(at(85, 448, 449, 1024) == Worth::nothing);
+  CHECK(at(91, 504, 504, 1024) == Worth::all);
+  CHECK(at(99, 504, 505, 1024) == Worth::nothing);
+  CHECK(at(95, 400, 0, 500) == Worth::nothing);
+  CHECK_EQ(minor_waste_percent(1024, 896), 12);
+  CHECK_EQ(minor_waste_percent(1024, 1008), 1);
+  CHECK_EQ(minor_waste_percent(1024, 600), 0);
+}
