@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "mgmt/planning/forecast.h"
 #include "mgmt/planning/room.h"
 #include "mgmt/planning/trash_room.h"
 #include "mgmt/requests/context.h"
@@ -18,7 +19,7 @@ SpIncomingSpace::Answer incoming_space_of(const map::Map& map, const map::Volume
   std::set<DiskId> disks;
   for (const auto& [disk, share] : disk_shares_of(map, row.group)) disks.insert(disk);
   SpIncomingSpace::Answer answer{.template_name = volume.template_name};
-  // Coding frees space while the work goes on. Without any capacity, the disks are down.
+  // Coding frees space while the work goes on. Without any capacity, the template has no disks.
   if (!map.codings.contains(row.group) && room_for(map, row, "", usage).capacity > 0)
     answer.free_bytes = room_for_incoming(map, row, usage, with_trash);
   answer.free_without_trash_bytes = room_for_incoming(map, row, usage, {});
@@ -29,16 +30,26 @@ SpIncomingSpace::Answer incoming_space_of(const map::Map& map, const map::Volume
   return answer;
 }
 
+// Else the reports of the disks say all.
+bool needs_count(const map::Map& map, const DiskUsage& reported) {
+  const auto is_silent = [&](const auto& disk) {
+    return !map.disk_serves(disk.first) || !reported.contains(disk.first);
+  };
+  return !map.trash.empty() || !Forecast::is_at_rest(map) ||
+         std::ranges::any_of(map.disks, is_silent);
+}
+
 Reply incoming_space(Context& context, SpIncomingSpace request) {
   SP_CO_CHECK(context.volume(request.volume));
-  std::optional<Usage> stored;
-  if (!context.map().trash.empty()) {
-    SP_AWAIT_VALUE(stored, context.count_usage());
-  }
   SP_AWAIT(const Reports reports, context.reports());
+  std::optional<Usage> counted;
+  if (needs_count(context.map(), disk_usage(reports))) {
+    SP_AWAIT_VALUE(counted, context.count_usage());
+  }
   SP_CO_TRY(const map::Volume* const volume, context.volume(request.volume));
-  co_return encode(
-      incoming_space_of(context.map(), *volume, disk_usage(reports), stored ? &*stored : nullptr));
+  const Usage* const stored = counted ? &*counted : nullptr;
+  const DiskUsage usage = Forecast(context.map(), reports, stored).with_all_copies();
+  co_return encode(incoming_space_of(context.map(), *volume, usage, stored));
 }
 
 }  // namespace

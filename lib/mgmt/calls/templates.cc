@@ -70,7 +70,8 @@ Room space_of(const map::Map& map, std::string_view group, const DiskUsage& usag
 }
 
 void put_status(Json& json, const Context& context, const map::Template& row,
-                const DiskUsage& usage, const Usage& stored, const Codings& codings) {
+                const DiskUsage& usage, const DiskUsage& promised, const Usage& stored,
+                const Codings& codings) {
   const map::Map& map = context.map();
   const std::pair<const char*, std::string_view> places[] = {
       {"PlaceAll", row.place_all},
@@ -97,7 +98,6 @@ void put_status(Json& json, const Context& context, const map::Template& row,
   }
   const auto coding = codings.find(row.group);
   const CodedFigures* const coded = coding == codings.end() ? nullptr : &coding->second;
-  const DiskUsage promised = after_undoing(map, codings, usage, 0);
   const auto put_room = [&](std::string_view group) {
     // New data take three copies, whatever becomes of them; what is coded has made room for more.
     Room room = room_for(map, row, group, promised);
@@ -154,12 +154,14 @@ Reply templates_status(Context& context, VolumeTemplatesStatus) {
   SP_AWAIT(const Reports reports, context.reports());
   SP_AWAIT_VALUE(const Usage stored, context.count_usage());
   const DiskUsage usage = disk_usage(reports);
-  const Codings codings = codings_of(context.map(), reports);
+  const Forecast forecast(context.map(), reports, &stored);
+  const Codings& codings = forecast.codings();
+  const DiskUsage promised = after_undoing(context.map(), codings, forecast.with_all_copies(), 0);
   Json json;
   json.begin_array();
   for (const auto& [name, row] : context.map().templates)
     if (sees_template(context.map(), context.caller(), name))
-      put_status(json, context, row, usage, stored, codings);
+      put_status(json, context, row, usage, promised, stored, codings);
   json.end_array();
   co_return json.take();
 }

@@ -468,6 +468,12 @@ Result<uint64_t> Forecast::allowance(const map::Move& move) {
                "free space for the rest: " + fits.error().message());
 }
 
+DiskUsage Forecast::with_all_copies() const {
+  DiskUsage disks = disks_;
+  for (auto& [id, disk] : disks) disk.blocks_used += amount_at(copies_, id) / limits::block_bytes;
+  return disks;
+}
+
 Forecast::ByDisk Forecast::beside_copies() const {
   ByDisk all = undoing_;
   for (const auto& [disk, bytes] : moves_) all[disk] += bytes;

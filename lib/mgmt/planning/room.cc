@@ -25,18 +25,6 @@ uint64_t spread(uint64_t bytes, uint64_t sets, uint64_t copies) {
   return bytes / copies * sets + bytes % copies * sets / copies;
 }
 
-// All disks that may hold one of the template's copies are down, so none replaces this one.
-bool is_in_lost_home(const map::Map& map, const map::Template& row, DiskId disk) {
-  const auto is_lost_home = [&](const std::string& name) {
-    const auto group = map.placement_groups.find(name);
-    return name != row.place_all && group != map.placement_groups.end() &&
-           group->second.disks.contains(disk) &&
-           std::ranges::none_of(group->second.disks,
-                                [&](DiskId id) { return map.disk_serves(id); });
-  };
-  return is_lost_home(row.place_tail) || is_lost_home(row.place_head);
-}
-
 // `percent_of`: how far a disk may be filled.
 Room room_below(const map::Map& map, const map::Template& row, std::string_view placement_group,
                 const DiskUsage& usage, const std::function<uint64_t(DiskId)>& percent_of) {
@@ -51,9 +39,7 @@ Room room_below(const map::Map& map, const map::Template& row, std::string_view 
   Room least{UINT64_MAX, UINT64_MAX};
   for (const auto& [id, count] : copies) {
     const auto disk = map.disks.find(id);
-    // What is down is replaced by others before long.
-    if (disk == map.disks.end() || (!map.disk_serves(id) && !is_in_lost_home(map, row, id)))
-      continue;
+    if (disk == map.disks.end()) continue;
     if (!placement_group.empty() &&
         (group == map.placement_groups.end() || !group->second.disks.contains(id)))
       continue;
