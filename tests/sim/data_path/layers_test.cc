@@ -131,6 +131,24 @@ TEST_CASE("a cut that is given up lets the writes go on in the same layer") {
   CHECK_EQ(rig.look(0, 0), LayerRig::Who(rig.source, 11));
 }
 
+TEST_CASE("a write that a snapshot holds says so") {
+  LayerRig rig;
+  REQUIRE(rig.write(0, 10).ok());
+  rig.open_cut(rig.source, "s");
+  rig.world.run_for(milliseconds(100));
+  const Buffer data = Buffer::allocate(limits::block_bytes);
+  encode_stamp(data.mutable_bytes(), {rig.source, 0}, 11);
+  rig.clients[0].volume->write(0, data.bytes(), [](Status) {});
+  rig.world.run_for(milliseconds(300));
+  std::string reasons;
+  for (const ServerProcess& process : rig.servers) {
+    const member::Report report = process.server->make_report();
+    for (const wire::OpenRequest& request : report.news.requests.oldest)
+      reasons += request.waits_for;
+  }
+  CHECK_MESSAGE(reasons.starts_with("a snapshot: "), reasons);
+}
+
 TEST_CASE("a set is not settled while a write of the volume is undecided") {
   LayerRig rig;
   REQUIRE(rig.write(0, 10).ok());

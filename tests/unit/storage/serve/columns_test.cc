@@ -233,6 +233,17 @@ TEST_CASE("keeper: what nobody needs goes, and what a loan or an unreadable note
   CHECK_EQ(rig.sum(&News::blocks), 0);
 }
 
+TEST_CASE("keeper: a stripe with little waste is proposed when the disks become nearly full") {
+  ColumnRig rig(2);
+  rig.named[0][rig.seal(1, {8, 8}).stripe].counts = 4;
+  rig.come_to_rest();
+  CHECK(rig.proposed.empty());
+  rig.seal(2, {164, 164});
+  rig.come_to_rest();
+  REQUIRE_FALSE(rig.proposed.empty());
+  for (const wire::Proposal& proposal : rig.proposed) CHECK_EQ(proposal.waste_percent, 25);
+}
+
 TEST_CASE("keeper: what a coder has fetched while the primaries were asked is not dropped") {
   ColumnRig rig(2);
   rig.come_to_rest();
