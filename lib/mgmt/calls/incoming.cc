@@ -19,8 +19,9 @@ SpIncomingSpace::Answer incoming_space_of(const map::Map& map, const map::Volume
   std::set<DiskId> disks;
   for (const auto& [disk, share] : disk_shares_of(map, row.group)) disks.insert(disk);
   SpIncomingSpace::Answer answer{.template_name = volume.template_name};
-  // Coding frees space while the work goes on. Without any capacity, the template has no disks.
-  if (!map.codings.contains(row.group) && room_for(map, row, "", usage).capacity > 0)
+  const auto serves = [&map](DiskId disk) { return map.disk_serves(disk); };
+  // Coding frees space while the work goes on.
+  if (!map.codings.contains(row.group) && std::ranges::any_of(disks, serves))
     answer.free_bytes = room_for_incoming(map, row, usage, with_trash);
   answer.free_without_trash_bytes = room_for_incoming(map, row, usage, {});
   const auto has_trash = [&with_trash](DiskId disk) { return with_trash.contains(disk); };
