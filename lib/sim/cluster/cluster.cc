@@ -52,8 +52,7 @@ void Cluster::set_up() {
     if (setup.node_keys && (!setup.node_keys_on_storage || node <= setup.storage_nodes))
       key.node_keys = std::make_shared<wire::MemoryKeyStore>();
   }
-  // Only a cluster that begins with the newest programs encrypts by default.
-  if (setup.node_keys && setup.local_paths && setup.older == 0 && place == 0)
+  if (setup.node_keys && setup.local_paths && place == 0)
     clear_text = std::make_shared<ClearTextCheck>(world.net());
   management.keep_deleted(setup.keep_deleted);
   add_nodes();
@@ -95,12 +94,7 @@ void Cluster::add_nodes() {
                                std::to_string(node.id));
       world.net().add_interface(node.ip, network, node.other_ips.back());
     }
-    if ((setup.older >> i & 1) != 0) {
-      node.beacon.versions = older_version;
-      // Their disks are raised with the feature level; the others stay as they are.
-      if (setup.older_disks_can_be_raised)
-        node.beacon.versions.disk_minor_newest = disk::index_minor_least;
-    }
+    if ((setup.older >> i & 1) != 0) node.beacon.versions = older_version;
     if (i < setup.storage_nodes || i >= first_spare) add_server(node);
     const bool clients_here =
         setup.clients_on_storage ? i < setup.client_nodes : i >= voters && i < first_spare;
@@ -530,10 +524,6 @@ void Cluster::end_node(Node& node, Death death) {
 void Cluster::tend() {
   for (auto& node : nodes) {
     if (!node.belongs) continue;
-    if (node.beacon.up && !node.beacon.failure.empty()) {
-      end_beacon(node, Death::process);
-      start_beacon(node);
-    }
     tend_journals(node);
     auto& server = node.server;
     if (replaces_disks && !is_unattended && server && server->up && server->server->all_opened() &&
@@ -541,6 +531,15 @@ void Cluster::tend() {
       end_server(node, Death::process);
       start_server(node);
     }
+  }
+  restart_ended();
+}
+
+void Cluster::restart_ended() {
+  for (auto& node : nodes) {
+    if (!node.belongs || !node.beacon.up || node.beacon.failure.empty()) continue;
+    end_beacon(node, Death::process);
+    start_beacon(node);
   }
   for (auto& process : clients) {
     if (!process.up) continue;

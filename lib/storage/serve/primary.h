@@ -134,7 +134,6 @@ class Primary : public std::enable_shared_from_this<Primary> {
   // primary_write.cc
   void admit_write(ClientRequest&& request);
   std::optional<Wait> wait_to_order(const wire::WriteRequest& request);
-  std::optional<uint64_t> newest_crc(ObjectId object, uint16_t block) const;
   bool discards_nothing(const wire::WriteRequest& request);
   bool is_held(VolumeId volume) const;
   bool is_unconfirmed(const wire::WriteRequest& request) const;

@@ -4,6 +4,8 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
+#include "platform/base/versions.h"
+
 namespace sp::setup {
 namespace {
 
@@ -24,7 +26,6 @@ std::vector<std::string> paths_of(const ConfigText& file, NodeId node, uint8_t s
 struct FourNodes {
   FourNodes() {
     std::string facts;
-    view.summary.cluster.feature_level = 11;
     for (NodeId id = 1; id <= 4; ++id) {
       facts += fmt::format("node n{0} 10.0.0.{0} 2\ndrive /a /a 1 ssd\ndrive /b /b 1 ssd\n", id);
       const std::string key = std::to_string(id);
@@ -80,13 +81,23 @@ TEST_CASE_FIXTURE(FourNodes, "a new drive may have the path of a dead one, and k
   }
 }
 
-TEST_CASE_FIXTURE(FourNodes, "a server ends with its last disk, if the feature level allows it") {
+TEST_CASE("a running cluster below the floor is refused, with the release to install first") {
+  const auto check = [](uint32_t level, bool quorum = true) {
+    return check_can_be_managed(*api::parse_json(
+        fmt::format(R"({{"cluster":{{"quorum":{},"featureLevel":{}}}}})", quorum, level)));
+  };
+  CHECK(check(feature_level_least).ok());
+  const Error refusal = check(feature_level_least - 1).error();
+  CHECK(refusal.code() == Code::refused);
+  CHECK_NE(refusal.message().find("install release 0.4.0"), std::string::npos);
+  CHECK(check(0, false).error().code() == Code::unreachable);
+}
+
+TEST_CASE_FIXTURE(FourNodes, "a server ends with its last disk") {
   const auto plan = plan_disk_removal(file, view, {401, 402});
   CHECK(has_text(plan, "end 4 1\n"));
   CHECK(plan->final_file->config().nodes.at(4).servers.empty());
   CHECK(has_text(plan_disk_removal(file, view, {409}), "does not exist"));
-  view.summary.cluster.feature_level = 10;
-  CHECK(has_text(plan_disk_removal(file, view, {401, 402}), "needs feature level 11"));
 }
 
 TEST_CASE_FIXTURE(FourNodes, "disks spread over more servers, and gather again") {
