@@ -16,7 +16,7 @@ constexpr uint32_t quarter = Author::blocks / 4;
 ClusterSetup space_setup() {
   ClusterSetup setup = plain_setup();
   setup.storage_nodes = 4;
-  setup.management = 1;
+  setup.management = 2;
   setup.disk_slots = 4000;
   setup.keep_deleted = std::chrono::hours(1);
   return setup;
