@@ -7,7 +7,6 @@
 
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
-#include "platform/base/reason.h"
 #include "storage/disk/journal_parts.h"
 #include "storage/disk/rewrite_superblocks.h"
 
@@ -16,21 +15,10 @@ namespace sp::disk {
 namespace {
 
 constexpr uint64_t first_batch_pages_max = 8192;
+constexpr int64_t flash_test_writes = 8;
 
 bool is_all_encrypted(const Superblock& superblock) {
   return superblock.keys.in_use() && superblock.keys.converting == 0;
-}
-
-Error needed_journal_error(const Superblock& superblock, const Error& why, bool writes) {
-  SP_PROBE(journal_refused);
-  const bool is_damaged = why.code() == Code::damaged;
-  const char* const advice =
-      writes ? "" : ": give --journal PATH if it has another path, or else --without-journal";
-  return Error(is_damaged ? Code::damaged : Code::io,
-               fmt::format("the newest writes of disk {} are in its journal, which is {} ({}){}",
-                           superblock.disk, is_damaged ? "damaged or out of date" : "missing",
-                           why.message(), advice))
-      .because(Reason::journal_missing);
 }
 
 }  // namespace
@@ -102,15 +90,44 @@ void JournalDisk::open(const Superblock& superblock, const JournalSearch& search
     if (failure_) return done(*failure_);
     if (status.ok()) return writes ? begin_anew() : done({});
     if ((!writes && search_.does_without) || SP_PLANTED_BUG(journal_is_not_needed)) return done({});
-    done(needed_journal_error(superblock_, status.error(), writes));
+    done(needed_journal_error(status.error()));
   });
 }
 
 // A crash may have left one superblock that still names a nonce.
 void JournalDisk::resume(Done done) {
   const Step repair = [this](const Done& next) { bind(superblock_.journal, next); };
-  run({step(&JournalDisk::empty), repair, step(&JournalDisk::find_own), step(&JournalDisk::begin)},
+  const Step test = [this](const Done& next) {
+    if (!flash_failure_) return next({});
+    test_flash(0, host_.clock.now() + flash_test_writes * flash_latency_max, next);
+  };
+  run({step(&JournalDisk::empty), repair, step(&JournalDisk::find_own), test,
+       step(&JournalDisk::begin)},
       std::move(done));
+}
+
+// The disk needs no record of the ring.
+void JournalDisk::test_flash(uint64_t position, io::Instant deadline, const Done& done) {
+  if (position == flash_test_writes) return done({});
+  const Buffer zeros = Buffer::zeroed(journal::page_bytes);
+  const Bytes bytes = zeros.bytes();
+  const auto written = [this, zeros, position, deadline, done](const Status& status) {
+    if (status.ok() && host_.clock.now() <= deadline)
+      return test_flash(position + 1, deadline, done);
+    flash_failure_ = status.ok() ? Error(Code::timed_out, "its drive is too slow in a test")
+                                 : status.error();
+    done(*flash_failure_);
+  };
+  flash_.device->write_gathered(flash_.anchor.offset_of(position), {&bytes, 1}, io::Durable::yes,
+                                from_flash(written));
+}
+
+void JournalDisk::leave(const Error& why, Done done) {
+  const Step note = [this, why](const Done& next) {
+    if (!flash_failure_) flash_failure_ = why;
+    next({});
+  };
+  run({step(&JournalDisk::empty), note}, std::move(done));
 }
 
 void JournalDisk::suspend(Done done) {
@@ -119,8 +136,8 @@ void JournalDisk::suspend(Done done) {
 }
 
 bool JournalDisk::is_worth_resuming() const {
-  if (is_changing_ || failure_ || !is_writable_ || superblock_.journal.uuid == 0) return false;
-  if (mode_ == Mode::off) return was_missing_;
+  if (is_changing_ || failure_ || lack_ || !is_writable_ || superblock_.journal.uuid == 0) return false;
+  if (mode_ == Mode::off) return flash_failure_.has_value();
   return flash_.anchor.has_clear_text != 0 && is_all_encrypted(superblock_);
 }
 
@@ -164,7 +181,7 @@ Status JournalDisk::check_own(const journal::Anchor& anchor) const {
     if (!binding.is_in_use() || anchor.nonce == binding.nonce ||
         SP_PLANTED_BUG(journal_believes_foreign))
       return {};
-    return Error(Code::damaged, "it is of another time than the disk");
+    return Error(Code::damaged, "it belongs to another state of the disk");
   }
   return Error(Code::not_found,
                anchor.disk == 0
@@ -197,19 +214,27 @@ void JournalDisk::find_own(const Done& done) {
       },
       [this, done, self = std::weak_ptr(self_)](Result<journal::Found> found) {
         if (self.expired()) return;
-        was_missing_ = !found.ok();
-        flash_failure_.reset();
-        if (found.ok())
-          flash_ = std::move(found).value();
-        else
+        if (!found.ok()) {
           flash_failure_ = found.error();
-        done(flash_failure_ ? Status(*flash_failure_) : Status());
+          return done(found.error());
+        }
+        flash_ = std::move(found).value();
+        done({});
       });
 }
 
 // After the flush, a power failure leaves in the journal what is read from it.
+void JournalDisk::read_own(const std::function<void(Result<std::vector<journal::Record>>)>& done) {
+  Done read = [this, done](const Status& status) {
+    if (!status.ok()) return done(status.error());
+    journal::read_records(*drive_, superblock_, flash_, done);
+  };
+  if (!is_writable_) return read({});
+  flash_.device->flush(ticket(std::move(read), true));
+}
+
 void JournalDisk::load_records(const Done& done) {
-  const auto take = [this, done](Result<std::vector<journal::Record>> records) {
+  read_own([this, done](Result<std::vector<journal::Record>> records) {
     if (!records.ok()) return done(std::move(records).error());
     if (!records->empty()) SP_PROBE(journal_replayed);
     records_ = journal::Records(flash_.anchor.tail);
@@ -217,13 +242,7 @@ void JournalDisk::load_records(const Done& done) {
     durable_ = records_.head();
     mode_ = is_writable_ ? Mode::emptying : Mode::reading;
     done({});
-  };
-  Done read = [this, take, done](const Status& status) {
-    if (!status.ok()) return done(status);
-    journal::read_records(*drive_, superblock_, flash_, take);
-  };
-  if (!is_writable_) return read({});
-  flash_.device->flush(ticket(std::move(read), true));
+  });
 }
 
 void JournalDisk::empty(const Done& done) {
@@ -260,7 +279,6 @@ void JournalDisk::emptied() {
 // Both superblocks say that no journal is needed, so the anchors may get a new nonce.
 void JournalDisk::begin(const Done& done) {
   flash_failure_.reset();
-  was_missing_ = false;
   journal::Anchor anchor = flash_.anchor;
   const bool wipes = anchor.has_clear_text != 0 && is_all_encrypted(superblock_);
   anchor.disk_uuid = superblock_.uuid;

@@ -4,6 +4,7 @@
 
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
+#include "platform/base/reason.h"
 #include "storage/disk/journal_parts.h"
 
 namespace sp::disk {
@@ -17,6 +18,7 @@ constexpr size_t records_in_flight_max = 8;
 JournalDisk::JournalDisk(io::Host& host, std::unique_ptr<io::Disk> drive)
     : host_(host),
       batch_timer_(host.reactor),
+      look_timer_(host.reactor),
       self_(std::make_shared<JournalDisk*>(this)),
       flash_self_(std::make_shared<JournalDisk*>(this)),
       drive_(std::move(drive)) {}
@@ -59,6 +61,36 @@ std::optional<io::Instant> JournalDisk::oldest_write() const {
   return oldest;
 }
 
+// A journal that is being replayed is as its drive has it, so only one in use is judged.
+void JournalDisk::check_invariants() const {
+  const uint64_t tail = records_.tail(), head = records_.head();
+  if (mode_ == Mode::off) {
+    SP_ASSERT(tail == head && !batch_ && sent_.empty());
+    SP_ASSERT(failure_ || (waiting_.empty() && recorded_.empty()));
+    return;
+  }
+  SP_ASSERT(flash_.device && !lack_);
+  SP_ASSERT(tail <= durable_ && durable_ <= head);
+  if (batch_) {
+    SP_ASSERT(tail <= batch_->end && batch_->end <= head);
+    SP_ASSERT(batch_->written <= batch_->given && batch_->given <= batch_->pages.size());
+  }
+  if (mode_ != Mode::on || failure_) return;
+  const journal::Anchor& anchor = flash_.anchor;
+  SP_ASSERT(!flash_failure_ && superblock_.journal.is_in_use());
+  SP_ASSERT(superblock_.journal.uuid == anchor.uuid && superblock_.journal.nonce == anchor.nonce);
+  SP_ASSERT(anchor.tail == tail && head - tail <= anchor.ring_pages);
+  SP_ASSERT(!batch_ || batch_->end <= durable_);
+  uint64_t next = durable_;
+  for (const Sent& sent : sent_) {
+    SP_ASSERT_OP(sent.position, ==, next);
+    next = sent.end;
+  }
+  SP_ASSERT_OP(next, ==, head);
+  SP_ASSERT(std::ranges::is_sorted(recorded_, {}, [](const auto& call) { return call.first; }));
+  SP_ASSERT(recorded_.empty() || recorded_.back().first <= head);
+}
+
 JournalDisk::Call& JournalDisk::new_call(uint64_t offset, std::span<const Bytes> pieces,
                                          io::Durable durable, io::DiskDone done) {
   if (free_calls_.empty()) free_calls_.push_back(calls_.emplace_back(new Call).get());
@@ -92,7 +124,18 @@ void JournalDisk::overlay(uint64_t offset, MutableBytes into,
     std::memset(into.data() + (journal::progress_offset - offset), 0, journal::page_bytes);
 }
 
+void JournalDisk::end_soon(Call& call) {
+  host_.reactor.post([ticket = Ticket(*this, false), &call]() mutable {
+    if (JournalDisk* const disk = ticket.take()) disk->part_ended(call, {});
+  });
+}
+
 void JournalDisk::read(uint64_t offset, MutableBytes into, io::DiskDone done) {
+  if (has_returned()) {
+    Call& refused = new_call(offset, {}, io::Durable::no, std::move(done));
+    refused.status = Error(Code::transient, "its journal is back").because(Reason::journal_missing);
+    return end_soon(refused);
+  }
   if (!flash_.device) return drive_->read(offset, into, std::move(done));
   SP_ASSERT(offset % journal::page_bytes == 0 && into.size() % journal::page_bytes == 0);
   Call& call = new_call(offset, {}, io::Durable::no, std::move(done));
@@ -100,18 +143,15 @@ void JournalDisk::read(uint64_t offset, MutableBytes into, io::DiskDone done) {
   call.into = into;
   if (!SP_PLANTED_BUG(journal_is_not_read))
     call.newer = records_.pages_in(offset / journal::page_bytes, count);
-  const auto ended = [this, &call](const Status& status) {
-    overlay(call.offset, call.into, call.newer);
-    part_ended(call, status);
-  };
-  if (call.newer.size() == count)
-    return host_.reactor.post([ticket = Ticket(*this, false), ended]() mutable {
-      if (ticket.take() != nullptr) ended(Status());
-    });
+  if (call.newer.size() == count) {
+    overlay(offset, into, call.newer);
+    return end_soon(call);
+  }
   reads_++;
-  drive_->read(offset, into, ticket([this, ended](const Status& status) {
+  drive_->read(offset, into, ticket([this, &call](const Status& status) {
                  reads_--;
-                 ended(status);
+                 overlay(call.offset, call.into, call.newer);
+                 part_ended(call, status);
                }));
 }
 
@@ -124,13 +164,14 @@ bool JournalDisk::peek(uint64_t offset, MutableBytes into) const {
 }
 
 void JournalDisk::write(uint64_t offset, Bytes from, io::DiskDone done) {
-  if (mode_ == Mode::off && !failure_ && !is_superblock(offset, from.size()))
+  if (mode_ == Mode::off && !failure_ && !lack_ && !is_superblock(offset, from.size()))
     return drive_->write(offset, from, std::move(done));
   write_gathered(offset, {&from, 1}, io::Durable::no, std::move(done));
 }
 
 void JournalDisk::write_gathered(uint64_t offset, std::span<const Bytes> pieces,
                                  io::Durable durable, io::DiskDone done) {
+  SP_ASSERT(!lack_ || lack_->is_given_up);
   if (is_superblock(offset, io::total_bytes(pieces))) {
     superblock_writes_.push_back(&new_call(offset, pieces, durable, std::move(done)));
     return write_superblocks();
@@ -193,6 +234,7 @@ void JournalDisk::flush(io::DiskDone done) {
 }
 
 void JournalDisk::discard(uint64_t offset, uint64_t size, io::DiskDone done) {
+  SP_ASSERT(!lack_ || lack_->is_given_up);
   drive_->discard(offset, size, std::move(done));
 }
 
@@ -284,7 +326,6 @@ void JournalDisk::give_up_flash(const Error& why) {
   if (flash_failure_) return;
   SP_PROBE(journal_given_up);
   flash_failure_ = why;
-  was_missing_ = false;
   host_.log.error("the journal has failed, and the disk goes on without it",
                   {{"disk", superblock_.disk}, {"path", flash_.path}, {"why", why.message()}});
   sent_.clear();

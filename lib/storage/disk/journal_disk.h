@@ -5,7 +5,9 @@
 //
 // Invariants:
 //  - While the hard disk lacks anything, both superblocks say that the journal is in use, and name
-//    its nonce. The disk then does not open without that journal.
+//    its nonce. Without that journal the disk then opens only as one that *lacks* writes.
+//  - Nothing is written to a disk that lacks writes until its journal is given up. From then on no
+//    journal fits it, and it lacks writes at each opening until end_lack().
 //  - Writes are acknowledged in the order of their records. So a crash leaves a prefix of them.
 //  - Replaying the records from the tail on never brings back what was overwritten. A large write
 //    therefore also journals those of its pages that have a record.
@@ -14,7 +16,8 @@
 // If the hard disk fails a write or a flush, all further ones fail.
 //
 // It owns both devices. Thread rule: one reactor. The data path is in journal_disk.cc, batches in
-// journal_batches.cc, and opening and changing the journal in journal_changes.cc.
+// journal_batches.cc, opening and changing the journal in journal_changes.cc, and a disk that lacks
+// writes in journal_lack.cc.
 #pragma once
 #include <deque>
 #include <functional>
@@ -39,6 +42,8 @@ class JournalDisk final : public io::Disk {
   using Done = std::function<void(Status)>;
   // Smaller ones go through the journal. A hard disk writes so much in a fraction of a seek.
   static constexpr uint64_t direct_bytes_min = 256 << 10;
+  // A hard disk alone is faster than flash that needs longer for a command.
+  static constexpr io::Duration flash_latency_max = std::chrono::milliseconds(40);
 
   JournalDisk(io::Host& host, std::unique_ptr<io::Disk> drive);
   ~JournalDisk() override;
@@ -58,6 +63,15 @@ class JournalDisk final : public io::Disk {
   // journal and does not get it. For writing, the hard disk gets what it lacks
   // first.
   void open(const Superblock& superblock, const JournalSearch& search, bool writes, Done opened);
+  // After open() for writing has ended with this Reason::journal_missing. The disk keeps looking
+  // for its journal. Once that has returned, reads fail with Code::transient: open the disk again.
+  void open_lacking(const Error& why, Done opened);
+  void give_up_own(Done done);  // unless a last look finds it
+  void end_lack(Done done);     // after that, when the store has marked all copies as outdated
+  const Error* lack() const { return lack_ ? &lack_->why : nullptr; }
+  bool has_returned() const { return lack_ && lack_->has_returned; }
+  bool is_given_up() const { return lack_ && lack_->is_given_up; }
+
   // These are for a disk that is open for writing. Calls go on meanwhile. Code::transient: another
   // change is in progress.
   // Takes the spare journal at `path` instead of its own, or none if that is empty. Its own becomes
@@ -66,16 +80,22 @@ class JournalDisk final : public io::Disk {
   // Stops using the journal, so that the disk is complete without it: for an orderly stop.
   // It waits for a change that is in progress.
   void suspend(Done done);
+  // Stops using the journal, and gives `why` as its problem.
+  void leave(const Error& why, Done done);
   // Uses the journal again that it has and does not use, or erases clear text from one in use.
+  // A journal with a problem has to pass a test first.
   void resume(Done done);
 
   JournalState state() const;
   bool is_open() const { return is_open_; }  // open() has succeeded
   bool is_in_use() const { return mode_ == Mode::on; }
   bool is_changing() const { return is_changing_ || mode_ == Mode::emptying; }
-  bool is_worth_resuming() const;  // it was missing, or still holds clear text
+  bool has_failed() const { return failure_.has_value(); }  // the hard disk
+  bool is_worth_resuming() const;  // it has a problem, or still holds clear text
+  const std::shared_ptr<const io::DiskCounts>& flash_counts() const { return flash_.counts; }
   bool holds(uint64_t offset) const { return records_.has(offset / journal::page_bytes); }
   std::optional<io::Instant> oldest_write() const;  // of those that wait here
+  void check_invariants() const;                    // between two turns of the reactor
 
  private:
   enum class Mode : uint8_t {
@@ -99,6 +119,7 @@ class JournalDisk final : public io::Disk {
   void send_to_drive(Call& call);
   void part_ended(Call& call, const Status& status);
   void overlay(uint64_t offset, MutableBytes into, std::span<const journal::Page> pages) const;
+  void end_soon(Call& call);
   void wake();
   void append_records();
   void append_record(uint64_t pages_max);
@@ -125,7 +146,9 @@ class JournalDisk final : public io::Disk {
   Status check_own(const journal::Anchor& anchor) const;
   Status check_spare(const journal::Anchor& anchor) const;
   void find_own(const Done& done);
+  void read_own(const std::function<void(Result<std::vector<journal::Record>>)>& done);
   void load_records(const Done& done);
+  void test_flash(uint64_t position, io::Instant deadline, const Done& done);
   void empty(const Done& done);
   void emptied();
   void begin(const Done& done);
@@ -138,6 +161,12 @@ class JournalDisk final : public io::Disk {
   void write_superblocks();
   void close_flash();
 
+  // journal_lack.cc
+  Error needed_journal_error(const Error& why) const;
+  void look_for_own(const Done& done);
+  void look_later();
+  void bind_to_none(const Done& done);
+
   io::Host& host_;
   JournalSearch search_;
   Superblock superblock_;  // of its keys only as of the last write that came through here
@@ -145,7 +174,11 @@ class JournalDisk final : public io::Disk {
   Mode mode_ = Mode::off;
   std::optional<Error> failure_;        // of the hard disk
   std::optional<Error> flash_failure_;  // or why the journal was not found
-  bool was_missing_ = false;
+  struct Lack {
+    Error why;
+    bool has_returned = false, is_given_up = false;
+  };
+  std::optional<Lack> lack_;
 
   journal::Records records_;
   uint64_t durable_ = 0;  // all records before this position
@@ -175,7 +208,7 @@ class JournalDisk final : public io::Disk {
   bool is_writing_superblock_ = false;
 
   uint32_t tickets_ = 0;  // that the hard disk and the reactor hold
-  io::Timer batch_timer_;
+  io::Timer batch_timer_, look_timer_;
   journal::Found flash_;
   std::optional<journal::Found> next_flash_;
   std::shared_ptr<JournalDisk*> self_, flash_self_;  // the second is new for each use of a flash

@@ -41,7 +41,9 @@ class Search : public std::enable_shared_from_this<Search> {
     if (!opened.ok() && opened.error().code() == Code::refused && takes && ++tries_ < tries_max)
       return host_.reactor.later(try_pause, [self = shared_from_this()] { self->look(true); });
     if (!opened.ok()) return go_on(std::move(opened).error(), takes);
-    device_ = make_impatient(host_.reactor, std::move(opened).value());
+    counts_ = std::make_shared<io::DiskCounts>();
+    device_ =
+        make_impatient(host_.reactor, io::count(std::move(opened).value(), counts_, &host_.clock));
     read_anchor(*device_, [self = shared_from_this(), takes](const Result<Anchor>& anchor) {
       const Status right = anchor.ok() ? self->check_(*anchor) : Status(anchor.error());
       if (!right.ok())
@@ -50,7 +52,8 @@ class Search : public std::enable_shared_from_this<Search> {
       // In a later turn: a completion must not destroy its disk.
       self->host_.reactor.post([self, takes] {
         if (!takes) return self->look(true);
-        self->done_(Found{self->paths_[self->at_], std::move(self->device_), self->anchor_});
+        self->done_(Found{self->paths_[self->at_], std::move(self->device_), self->anchor_,
+ self->counts_});
       });
     });
   }
@@ -80,6 +83,7 @@ class Search : public std::enable_shared_from_this<Search> {
   std::optional<Error> error_;
   Anchor anchor_;
   std::unique_ptr<io::Disk> device_;
+  std::shared_ptr<io::DiskCounts> counts_;
 };
 
 // Reads the whole ring, since a record beyond the end may prove that the end is damage.
@@ -145,7 +149,7 @@ class RingReading : public std::enable_shared_from_this<RingReading> {
 
   void judge() {
     if (progress_ && progress_->nonce != disk_nonce_ && !SP_PLANTED_BUG(journal_believes_foreign))
-      return damaged("is of another time than the disk");
+      return damaged("belongs to another state of the disk");
     if (confirmed_ > end_ && !SP_PLANTED_BUG(journal_ends_at_damage))
       return damaged(fmt::format("has a damaged record at offset {}", anchor_.offset_of(end_)));
     if (progress_ && progress_->position > end_ && !SP_PLANTED_BUG(journal_believes_old))

@@ -1,5 +1,6 @@
 #include "storage/disk/unlock.h"
 
+#include "platform/base/reason.h"
 #include "storage/disk/conversion.h"
 #include "storage/disk/journal_disk.h"
 #include "storage/disk/rewrite_superblocks.h"
@@ -44,14 +45,28 @@ class Unlocking : public std::enable_shared_from_this<Unlocking> {
     copies_differ_ = copies.first.ok() && copies.last.ok() &&
                      copies.first->keys.generation != copies.last->keys.generation;
     if (disk_.journal() == nullptr) return use_key();
-    disk_.journal()->open(*chosen, keys_.journals, purpose_ == UnlockFor::writing,
-                          then(&Unlocking::use_key));
+    disk_.journal()->open(*chosen, keys_.journals, purpose_ != UnlockFor::reading,
+                          [self = shared_from_this()](const Status& status) {
+                            self->journal_opened(status);
+                          });
+  }
+
+  void journal_opened(const Status& status) {
+    if (status.ok()) return use_key();
+    if (purpose_ != UnlockFor::serving || status.error().reason() != Reason::journal_missing)
+      return end(status);
+    disk_.journal()->open_lacking(status.error(), then(&Unlocking::use_key_without_journal));
+  }
+
+  void use_key_without_journal() {
+    if (!disk_.journal()->is_given_up()) purpose_ = UnlockFor::reading;
+    use_key();
   }
 
   void use_key() {
     if (!superblock_->keys.in_use()) return succeed();
     if (superblock_->keys.converting != 0)
-      return resume_conversion(disk_, *superblock_, key_, purpose_ == UnlockFor::writing,
+      return resume_conversion(disk_, *superblock_, key_, purpose_ != UnlockFor::reading,
                                then(&Unlocking::repair_superblocks));
     disk_.use_key(key_, last_boundary(superblock_->layout));
     repair_superblocks();
@@ -81,6 +96,11 @@ class Unlocking : public std::enable_shared_from_this<Unlocking> {
   bool copies_differ_ = false;
 };
 
+const JournalDisk* journal_under(const io::Disk& disk) {
+  const auto* const top = dynamic_cast<const CipherDisk*>(&disk);
+  return top == nullptr ? nullptr : top->journal();
+}
+
 }  // namespace
 
 std::unique_ptr<CipherDisk> stack_on(io::Host& host, std::unique_ptr<io::Disk> drive) {
@@ -90,8 +110,13 @@ std::unique_ptr<CipherDisk> stack_on(io::Host& host, std::unique_ptr<io::Disk> d
 
 bool has_its_journal(const io::Disk& disk, const Superblock& superblock) {
   if (!superblock.journal.is_in_use()) return true;
-  const auto* const top = dynamic_cast<const CipherDisk*>(&disk);
-  return top != nullptr && top->journal() != nullptr && top->journal()->is_open();
+  const JournalDisk* const journal = journal_under(disk);
+  return journal != nullptr && journal->is_open();
+}
+
+const Error* journal_lack(const io::Disk& disk) {
+  const JournalDisk* const journal = journal_under(disk);
+  return journal == nullptr ? nullptr : journal->lack();
 }
 
 void unlock(CipherDisk& disk, const Keyring& keys, UnlockFor purpose,

@@ -109,7 +109,6 @@ void ServerImpl::tick() {
     retry_paths();
   }
   if (ticks_ % sweep_ticks != 0) return;
-  if (ticks_ % mend_ticks == 0) care_for_journals();
   sweep();
   for (auto& [id, disk] : context_.disks) {
     if (disk->failed) continue;

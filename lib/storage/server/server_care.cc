@@ -22,6 +22,7 @@ void ServerImpl::care_for_disks() {
   care_for_damaged();
   gather();
   guard_.tick();
+  if (!is_stopping_) journal_guard_.tick();
 }
 
 void ServerImpl::keep_state() {

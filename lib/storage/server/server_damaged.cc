@@ -1,7 +1,8 @@
 // Disks that have damaged metadata, and what other servers ask about copies. Lost pages of a slot
 // table are restored if possible (upkeep/table_restorer.h). Otherwise, and after other damage, the
-// disk returns with outdated copies (upkeep/demoter.h).
+// disk returns with outdated copies (upkeep/demoter.h). A journal that is of no use is such damage.
 #include "cluster/map/outdated_disks.h"
+#include "storage/disk/unlock.h"
 #include "storage/serve/records.h"
 #include "storage/serve/repair.h"
 #include "storage/server/server_impl.h"
@@ -15,6 +16,8 @@ namespace {
 constexpr uint32_t restorations_max = 3;
 // For the other copies to start. Restoring a page is much cheaper than comparing all objects.
 constexpr io::Duration restoring_patience = std::chrono::seconds(5);
+// After a power loss the drive of a journal may appear later than the hard disk.
+constexpr io::Duration journal_patience = std::chrono::minutes(3);
 constexpr int64_t just_served_ms = int64_t{10} * 60 * 1000;  // by its copy of the agreed state
 
 bool is_known_as(const map::Map& map, const DiskIdentity& identity) {
@@ -36,6 +39,8 @@ void ServerImpl::open_device(const std::string& path, bool reads_whole_table,
     done = [this, weak = std::weak_ptr<char>(alive_), path, done](Result<OpenedDisk> disk) {
       if (weak.expired() || !disk.ok() || !disk->broken || disk->broken->code() != Code::damaged)
         return done(std::move(disk));
+      // Reading the whole table of a hard disk takes minutes.
+      strangers_[path] = {wire::StrangerKind::unknown, 0, 0, path, disk->broken->message()};
       beyond_restoring_.insert(path);
       open_device(path, true, done);
     };
@@ -53,6 +58,11 @@ void ServerImpl::take_damaged(const std::string& path, OpenedDisk disk) {
   damaged.identity = identity_of(path, disk);
   damaged.store = std::move(disk.store);
   damaged.counts = disk.counts;
+  damaged.device = disk.device;
+  if (disk.device != nullptr && disk::journal_lack(*disk.device) != nullptr) {
+    damaged.journal = disk.device->journal();
+    damaged.demotes_at = context_.now() + journal_patience / context_.tuning.disk_haste;
+  }
   upkeep::Demoter::Past& past = damage_pasts_[path];
   past.has_just_served |= damaged.identity.marked_ms > host_.clock.wall_ms() - just_served_ms;
   damaged.demoter = std::make_unique<upkeep::Demoter>(context_, disk.id, *damaged.store, past);
@@ -71,8 +81,22 @@ void ServerImpl::care_for_damaged() {
 }
 
 bool ServerImpl::repair(const std::string& path, DamagedDisk& disk) {
-  if (disk.restorer ? disk.restorer->is_done() : disk.demoter->is_done()) {
-    if (disk.counts && disk.counts->in_flight > 0) return false;
+  disk::JournalDisk* const journal = disk.journal;
+  const bool is_quiet = !disk.counts || disk.counts->in_flight == 0;
+  const bool has_failed = journal != nullptr && journal->has_failed();
+  if (journal != nullptr && !has_failed) {
+    if (journal->is_changing()) return false;
+    if (journal->has_returned()) {
+      beyond_restoring_.erase(path);
+      return is_quiet;
+    }
+    if (journal->is_given_up() && disk.demoter->has_rewritten()) {
+      journal->end_lack([](const Status&) {});  // after a failure, the disk is opened again
+      return false;
+    }
+  }
+  if (has_failed || (disk.restorer ? disk.restorer->is_done() : disk.demoter->is_done())) {
+    if (!is_quiet) return false;
     ++restorations_[path];
     repaired_.insert(path);
     return true;
@@ -81,7 +105,10 @@ bool ServerImpl::repair(const std::string& path, DamagedDisk& disk) {
   if (!is_known_as(context_.map(), disk.identity) || now >= context_.member.lease_until())
     return false;
   if (!disk.restorer) {
-    if (disk.demoter->tick()) disk.demoter->rewrite();
+    if (!disk.demoter->tick() || (journal != nullptr && !is_journal_given_up(disk))) return false;
+    // The next opening completes the zone that was being encrypted, which takes no writes.
+    if (journal != nullptr && !disk.device->zone_sums().empty()) return is_quiet;
+    disk.demoter->rewrite();
     return false;
   }
   if (disk.restorer->obstacle().empty()) disk.demotes_at = now + restoring_patience;
@@ -97,11 +124,18 @@ std::string ServerImpl::why_damaged(const std::string& path, const DamagedDisk& 
   const std::string obstacle = is_known_as(context_.map(), disk.identity)
                                    ? disk.demoter->obstacle()
                                    : "the cluster does not know this disk";
-  if (obstacle.empty()) return "its damaged metadata is being repaired from other copies";
-  std::string why = disk.store->damage()->error.message();
+  const bool awaits_journal =
+      disk.journal != nullptr && disk.journal->lack() != nullptr && !disk.journal->is_given_up();
+  if (obstacle.empty() && !awaits_journal)
+    return "its damaged metadata is being repaired from other copies";
+  std::string why = (awaits_journal ? *disk.journal->lack() : disk.store->damage()->error).message();
+  if (obstacle.empty())
+    return why + ". Unless the journal is back within a few minutes, other copies repair the disk";
   if (disk.restorer && !disk.restorer->obstacle().empty())
     why += ". The lost pages are not restored: " + disk.restorer->obstacle();
-  why += ". The disk does not return by itself: " + obstacle;
+  why += awaits_journal ? ". The disk returns by itself only with that journal: "
+                        : ". The disk does not return by itself: ";
+  why += obstacle;
   return why_useless(Error(Code::damaged, why), disk.identity.id, path);
 }
 

@@ -66,7 +66,7 @@ void open_formatted_disk(io::Host& host, const std::string& path,
   work->opened.counts = std::make_shared<io::DiskCounts>();
   work->disk =
       disk::stack_on(host, io::count(std::move(opened).value(), work->opened.counts, &host.clock));
-  disk::unlock(*work->disk, keys, disk::UnlockFor::writing, [&host, work](const auto& unlocked) {
+  disk::unlock(*work->disk, keys, disk::UnlockFor::serving, [&host, work](const auto& unlocked) {
     const auto& superblock = unlocked.superblock;
     if (!superblock) return work->done(unlocked.status.error());
     work->opened.id = superblock->disk;
@@ -137,8 +137,11 @@ void ServerImpl::opened(const std::string& path, Result<OpenedDisk> opened) {
     refuse_disk(of_other_cluster(identity_of(path, *opened), opened->cluster));
   } else if (opened->broken && opened->broken->code() == Code::not_authorised) {
     note_locked(path, *opened);
-  } else if (opened->broken && opened->broken->reason() == Reason::journal_missing) {
-    note_journal_missing(path, *opened);
+  } else if (opened->broken && opened->broken->code() == Code::transient &&
+             opened->broken->reason() == Reason::journal_missing) {
+    beyond_restoring_.erase(path);  // the journal has returned during the opening
+    broken_.erase(opened->id);
+    retry_at_[path] = context_.now();
   } else if (opened->store == nullptr) {
     strangers_.erase(path);  // it is not locked or missing any more
     std::string why = why_useless(*opened->broken, opened->id, path);

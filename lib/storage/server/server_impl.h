@@ -24,6 +24,7 @@
 #include "storage/upkeep/encrypter.h"
 #include "storage/upkeep/former_copies.h"
 #include "storage/upkeep/gatherer.h"
+#include "storage/upkeep/journal_guard.h"
 #include "storage/upkeep/keeper.h"
 #include "storage/upkeep/table_restorer.h"
 
@@ -102,8 +103,7 @@ class ServerImpl final : public Server {
   void note_locked(const std::string& path, const OpenedDisk& disk);
   void care_for_encryption();
   // server_journals.cc
-  void note_journal_missing(const std::string& path, const OpenedDisk& disk);
-  void care_for_journals();
+  bool is_journal_given_up(DamagedDisk& disk);
   void set_journal(const Links::Peer& from, const wire::Message& message);
   void suspend_journals(const std::function<void(Status)>& done);
   // server_sets.cc
@@ -164,6 +164,7 @@ class ServerImpl final : public Server {
   std::map<SetId, Operations> operations_;  // that leaderships have left to the next one here
   Context context_;
   DiskGuard guard_;
+  upkeep::JournalGuard journal_guard_{context_};
   serve::CopyWatch copy_watch_{context_};
   Detours detours_;
   upkeep::Coder coder_;
@@ -188,6 +189,8 @@ class ServerImpl final : public Server {
     std::unique_ptr<store::Store> store{};  // null: the disk is being opened again
     io::Instant demotes_at{};
     std::shared_ptr<const io::DiskCounts> counts{};
+    disk::CipherDisk* device = nullptr;    // the store owns it
+    disk::JournalDisk* journal = nullptr;  // likewise; null unless it was opened without its own
   };
   std::map<std::string, upkeep::Demoter::Past> damage_pasts_;
   std::map<std::string, DamagedDisk> damaged_;  // by path

@@ -1,44 +1,21 @@
 // The journals of a server's hard disks (disk/journal_disk.h).
-#include <fmt/format.h>
-
 #include "cluster/wire/usage_messages.h"
 #include "storage/server/server_impl.h"
 
 namespace sp::server {
-
-namespace {
-
-// After a power loss the drive of the journal may appear later than the hard disk.
-constexpr io::Duration missing_journal_pause = std::chrono::seconds(5);
-// Each try reads the whole ring.
-constexpr io::Duration damaged_journal_pause = std::chrono::seconds(30);
-
-}  // namespace
 
 disk::JournalDisk* ServerImpl::journal(DiskId id) {
   const LocalDisk* const disk = context_.disk(id);
   return disk == nullptr ? nullptr : disk->journal;
 }
 
-void ServerImpl::note_journal_missing(const std::string& path, const OpenedDisk& disk) {
-  const std::string why = fmt::format(
-      "{}. It opens by itself when the right journal is back. If that is lost, "
-      "see JOURNAL in sp-recovery(7)",
-      disk.broken->message());
-  if (strangers_[path].why != why)
-    host_.log.error("disk cannot be opened", {{"path", path}, {"disk", disk.id}, {"why", why}});
-  strangers_[path] = {wire::StrangerKind::unknown, 0, 0, path, why};
-  broken_.erase(disk.id);
-  const bool is_damaged = disk.broken->code() == Code::damaged;
-  retry_at_[path] = context_.now() + (is_damaged ? damaged_journal_pause : missing_journal_pause);
-}
-
-void ServerImpl::care_for_journals() {
-  for (const auto& [id, disk] : context_.disks) {
-    if (!is_stopping_ && !disk->failed && disk->journal != nullptr &&
-        disk->journal->is_worth_resuming())
-      disk->journal->resume([](const Status&) {});  // the report says what is wrong
-  }
+// A journal that only comes late saves a comparison of all objects, so the other copies wait for it.
+bool ServerImpl::is_journal_given_up(DamagedDisk& disk) {
+  if (disk.journal->is_given_up()) return true;
+  const bool may_return = disk.journal->lack()->code() != Code::damaged;
+  if (may_return && context_.now() < disk.demotes_at && !disk.demoter->is_awaited()) return false;
+  disk.journal->give_up_own([](const Status&) {});  // repair() sees how it has ended
+  return false;
 }
 
 void ServerImpl::set_journal(const Links::Peer& from, const wire::Message& message) {

@@ -68,6 +68,13 @@ void Recovery::take_superblock(const disk::SuperblockCopies& copies) {
     return fail(Error(Code::not_authorised, "the disk is encrypted, and was not unlocked"));
   if (!disk::has_its_journal(*disk_, *superblock))
     return fail(Error(Code::refused, "the disk has a journal, which was not opened"));
+  // Its log may end too early, or have gaps, although it looks intact.
+  if (const Error* const lack = disk::journal_lack(*disk_)) {
+    Error error = Error(Code::damaged, lack->message()).because(lack->reason());
+    if (options_.tolerates != Tolerance::all) return fail(std::move(error));
+    damage_ = Damage{.error = std::move(error), .may_be_outdated = true};
+    options_.verify_only = options_.ignore_saved_index = true;
+  }
   superblock_ = *superblock;
   if (!copies.first.ok() || !copies.last.ok())
     superblocks_ = Superblocks::one_broken;

@@ -9,6 +9,7 @@
 #include "cluster/map/striping.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
+#include "platform/base/reason.h"
 #include "storage/serve/records.h"
 #include "storage/serve/repair.h"
 #include "storage/store/damage.h"
@@ -58,6 +59,19 @@ bool Demoter::tick() {
   return false;
 }
 
+bool Demoter::is_accepted() const {
+  const map::Map& map = context_.map();
+  const auto care = map.disk_care.find(disk_);
+  return care != map.disk_care.end() && care->second.outdated_accepted;
+}
+
+bool Demoter::is_awaited() const {
+  const map::Map& map = context_.map();
+  return is_accepted() || std::ranges::any_of(map.losses, [&](const auto& loss) {
+           return map::is_accepted_source(map, loss.first, disk_);
+         });
+}
+
 std::string Demoter::find_obstacle() {
   const map::Map& map = context_.map();
   for (const auto& [id, row] : map.sets)
@@ -67,9 +81,10 @@ std::string Demoter::find_obstacle() {
   if (!unasked_.empty())
     return fmt::format("disk set {}.{} has no better copy in service", unasked_.front().group,
                        unasked_.front().index);
-  const auto care = map.disk_care.find(disk_);
-  const bool is_accepted = care != map.disk_care.end() && care->second.outdated_accepted;
-  if (!is_accepted && !store_.damage()->orphans.empty() && map::has_needed_column(map, disk_))
+  const store::Damage& damage = *store_.damage();
+  const bool loses_blocks =
+      !damage.orphans.empty() || damage.error.reason() == Reason::journal_missing;
+  if (!is_accepted() && loses_blocks && map::has_needed_column(map, disk_))
     return "too few columns are in service to compute its erasure-coded data";
   return {};
 }
@@ -179,6 +194,7 @@ void Demoter::rewrite() {
       return context_.host.log.error("damaged metadata cannot be written again",
                                      {{"disk", disk_}, {"why", status.error().message()}});
     SP_PROBE(serve_disk_demoted);
+    has_rewritten_ = true;
     context_.host.log.warning("disk returns with outdated copies, which are compared in full",
                               {{"disk", disk_}});
   }));

@@ -32,11 +32,14 @@ class Demoter {
   void rewrite();  // the store was opened with Tolerance::all
   // The disk can be closed, and opened as usual. After an error it is still damaged.
   bool is_done() const { return step_ == Step::done; }
+  bool has_rewritten() const { return has_rewritten_; }
+  bool is_awaited() const;  // an administrator has accepted what is left on this disk
   const std::string& obstacle() const { return obstacle_; }  // for people
 
  private:
   enum class Step : uint8_t { resting, asking, writing, done };
 
+  bool is_accepted() const;
   std::string find_obstacle();
   void ask_next();
   bool is_ahead_of(const wire::InspectCopyReply& primary, SetId set) const;
@@ -49,6 +52,7 @@ class Demoter {
   store::Store& store_;
   Past& past_;
   Step step_ = Step::resting;
+  bool has_rewritten_ = false;
   io::Instant next_;
   uint32_t attempts_ = 0;
   std::vector<SetId> unasked_;  // of the sets that count the disk as complete

@@ -106,7 +106,7 @@ TEST_CASE("journal: an older copy of it is not replayed over newer data") {
   REQUIRE(rig.open().ok());
   rig.crash();
   rig.disks().poke("/flash", 0, old.bytes());
-  check_refused(rig, Code::damaged, "is of another time than the disk");
+  check_refused(rig, Code::damaged, "belongs to another state of the disk");
 }
 
 TEST_CASE("journal: records of an earlier opening are not replayed") {
