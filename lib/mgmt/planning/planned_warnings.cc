@@ -9,6 +9,7 @@
 #include "cluster/map/band_rules.h"
 #include "cluster/map/heal_rules.h"
 #include "cluster/map/stop_check.h"
+#include "mgmt/planning/cures.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
 
@@ -141,21 +142,18 @@ void planned_warnings(const map::Map& map, const std::vector<member::ServiceRepo
     };
     if (left.empty() && !map.disk_serves(id) && std::ranges::any_of(map.sets, is_rebuilt))
       findings
-          .note(FindingCode::disk_drained, fmt::format("{} is offline, and copies are still being "
-                                                       "rebuilt; after that: sp-disk forget {} {}",
-                                                       who, id, id))
+          .note(FindingCode::disk_drained, who + " is offline, and copies are still being rebuilt")
+          .advise("; after that, run ", cures::forget(id))
           .of_disk(id);
     else if (left.empty() && !map.disk_serves(id))
       findings
-          .note(FindingCode::disk_drained,
-                fmt::format("{} was drained and is offline: sp-disk forget {} {}", who, id, id))
+          .note(FindingCode::disk_drained, who + " was drained and is offline")
+          .advise(": run ", cures::forget(id))
           .of_disk(id);
     else if (left.empty())
       findings
-          .note(FindingCode::disk_drained,
-                fmt::format("{} is empty, and may be pulled; 'sp-disk drain {} --cancel' takes "
-                            "it into use again",
-                            who, id))
+          .note(FindingCode::disk_drained, who + " is empty, and may be pulled")
+          .advise("; ", cures::cancel_drain(id), " takes it into use again")
           .of_disk(id);
     else if (care.drain == map::Drain::paused)
       findings

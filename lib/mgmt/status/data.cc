@@ -6,9 +6,11 @@
 
 #include "api/fields.h"
 #include "cluster/map/outdated_disks.h"
+#include "mgmt/planning/cures.h"
 #include "mgmt/planning/planned_warnings.h"
 #include "mgmt/planning/views.h"
 #include "mgmt/status/parts.h"
+#include "platform/base/planted.h"
 #include "platform/base/units.h"
 
 namespace sp::mgmt {
@@ -100,7 +102,8 @@ class SetTroubles {
     troubled.disks.merge(missing);
   }
   void find(Findings& findings) const {
-    if (!waiting_.sets.empty()) say(waiting_, "waits for " + disks_text(waiting_.disks), findings);
+    if (!waiting_.sets.empty())
+      offer_loss(say(waiting_, "waits for " + disks_text(waiting_.disks), findings));
     if (!lone_.sets.empty()) say(lone_, "no copy is up", findings);
     if (!soon_.sets.empty()) say(soon_, "the primary makes the copies agree", findings);
     std::vector<std::string> damaged;
@@ -109,17 +112,39 @@ class SetTroubles {
     findings
         .critical(
             FindingCode::sets_down,
-            fmt::format(
-                "some data has no better copy than on disk{} {}, whose metadata is damaged: "
-                "'sp-disk accept-outdated' serves the newest version of each block that is left",
+            fmt::format("some data has no better copy than on disk{} {}, whose metadata is damaged or whose journal is lost",
                 damaged.size() == 1 ? "" : "s", some_of(damaged, 8)))
+        .advise(": ", cures::accept_outdated(), " serves the newest version of each block that is left")
         .of_disks(map::disks_to_accept(map_));
   }
 
  private:
-  void say(const Troubled& troubled, const std::string& why, Findings& findings) const {
+  // Only of a disk that has failed, and only if the sets could go on elsewhere.
+  bool may_be_given_up(const map::DiskSet& set, DiskId disk) const {
+    const auto row = map_.disks.find(disk);
+    const auto care = map_.disk_care.find(disk);
+    const bool may_return = care != map_.disk_care.end() &&
+                            (care->second.trial == map::Trial::out || care->second.outdated_in != 0);
+    if (row == map_.disks.end() || row->second.failure.empty() || may_return) return false;
+    const auto serves = [this](DiskId other) { return map_.disk_serves(other); };
+    return map::is_last_intact_copy(map_, set, disk) ||
+           (set.base.size() == 1 && std::ranges::any_of(set.target, serves));
+  }
+  void offer_loss(Finding& finding) const {
+    if (SP_PLANTED_BUG(status_offers_no_loss)) return;
+    for (const SetId id : waiting_.sets) {
+      const map::DiskSet& set = map_.sets.at(id);
+      for (const DiskId disk : set.base) {
+        if (!may_be_given_up(set, disk)) continue;
+        finding.advise(fmt::format(". Only if disk {} is gone permanently, ", disk),
+                       cures::accept_loss(disk), " gives up its data");
+        return;
+      }
+    }
+  }
+  Finding& say(const Troubled& troubled, const std::string& why, Findings& findings) const {
     const size_t count = troubled.sets.size();
-    findings
+    return findings
         .critical(
             FindingCode::sets_down,
             fmt::format("{} do{} not serve: {}{}{}", count_text(count), count == 1 ? "es" : "",
@@ -248,7 +273,7 @@ std::string resync_text(const map::Map& map, const Reports& reports,
 }
 
 // Only a server knows whether a permission is from an earlier failure, and so has ended.
-std::string reads_advice(const map::Map& map, const std::vector<SetId>& below) {
+void advise_on_reads(const map::Map& map, const std::vector<SetId>& below, Finding& finding) {
   std::set<DiskId> allowed, others;
   for (const SetId id : below) {
     const DiskId disk = map.sets.at(id).acting.front();
@@ -256,15 +281,15 @@ std::string reads_advice(const map::Map& map, const std::vector<SetId>& below) {
     const bool is_allowed = care != map.disk_care.end() && care->second.reads_allowed_at != 0;
     (is_allowed ? allowed : others).insert(disk);
   }
-  if (others.empty())
-    return fmt::format("reads were allowed on {} (repeat that if copies have failed since)",
-                       disks_text(allowed));
-  std::string command = fmt::format("'sp-disk allow-reads {}'", *others.begin());
-  others.erase(others.begin());
-  if (!others.empty()) command += fmt::format(" (likewise for {})", disks_text(others));
-  if (map.cluster.feature_level < map::level_of_allowed_reads)
-    command = "'sp-template update TEMPLATE --min-copies 1'";
-  return fmt::format("reads that could be stale, unless {} accepts that risk", command);
+  if (others.empty()) {
+    finding.text += fmt::format("reads were allowed on {} (repeat that if copies have failed since)",
+                                disks_text(allowed));
+    return;
+  }
+  finding.advise("reads that could be stale, unless ",
+                 cures::allow_reads(others.extract(others.begin()).value()));
+  if (!others.empty()) finding.text += fmt::format(" (likewise for {})", disks_text(others));
+  finding.text += " accepts that risk";
 }
 
 }  // namespace
@@ -305,14 +330,12 @@ void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t n
   troubles.find(findings);
   if (!below.empty()) {
     const std::set<DiskId> missing = missing_disks(map, below);
-    findings
-        .critical(FindingCode::writes_wait,
-                  fmt::format("{} disk sets have fewer than min_copies: writes wait, and {}; bring "
-                              "a copy back{}{}",
-                              below.size(), reads_advice(map, below),
-                              missing.empty() ? "" : ", of " + disks_text(missing),
-                              resync_text(map, reports, below) + volumes_of_sets(map, below)))
-        .of_disks(missing);
+    Finding& finding = findings.critical(
+        FindingCode::writes_wait,
+        fmt::format("{} disk sets have fewer than min_copies: writes wait, and ", below.size()));
+    advise_on_reads(map, below, finding.of_disks(missing));
+    finding.text += "; bring a copy back" + (missing.empty() ? "" : ", of " + disks_text(missing)) +
+                    resync_text(map, reports, below) + volumes_of_sets(map, below);
   }
   if (missed > 0)
     findings.warn(FindingCode::copies_missing,

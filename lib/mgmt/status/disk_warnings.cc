@@ -10,6 +10,7 @@
 #include "cluster/map/lineage.h"
 #include "cluster/map/suspension.h"
 #include "cluster/wire/usage_messages.h"
+#include "mgmt/planning/cures.h"
 #include "platform/base/units.h"
 
 namespace sp::mgmt {
@@ -49,6 +50,8 @@ void look_at_disk(const map::Disk& disk, const wire::DiskNews& news, int64_t now
         .warn(FindingCode::journal,
               fmt::format("{} works without its journal {}, so its writes are slow: {}", who,
                           news.journal.path, news.journal.problem))
+        .advise(". The server tests it again; ", cures::use_journal(disk.id, news.journal.path),
+                " uses it at once")
         .of_disk(disk.id);
   // Never verified in full, it counts from the beginning. A date far ahead is of a wrong clock.
   const int64_t last_ms = news.scrub_ended_ms != 0 ? news.scrub_ended_ms : news.scrub_begun_ms;

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "cluster/map/suspension.h"
+#include "mgmt/planning/cures.h"
 #include "mgmt/planning/down_reasons.h"
 #include "mgmt/planning/object_room.h"
 #include "mgmt/status/encryption_warnings.h"
@@ -29,6 +30,17 @@ Filling filling_of(const member::DiskReport& report) {
   return {std::max(blocks, objects), objects > blocks};
 }
 
+// One that could never be opened has no trial that could be repeated.
+void find_retired(const map::Map& map, DiskId id, const std::string& why, Findings& findings) {
+  Finding& finding = findings.warn(
+      FindingCode::disk_retired,
+      fmt::format("disk {} on node {} was retired: {}", id, map.disks.at(id).server.node, why));
+  finding.of_disk(id);
+  const auto care = map.disk_care.find(id);
+  if (care != map.disk_care.end() && care->second.trial == map::Trial::retired)
+    finding.advise(". If its drive is intact, ", cures::retest(id), " brings it back");
+}
+
 // Those whose node or server is down are said with that one, those that know a newer state
 // together.
 void find_down(const map::Map& map, const Reports& reports, DiskId id, Findings& findings) {
@@ -42,17 +54,16 @@ void find_down(const map::Map& map, const Reports& reports, DiskId id, Findings&
               fmt::format(
                   "disk {} on node {} is suspended for at least {}, unless it is needed: {}", id,
                   node, format_duration(map::suspension_time(care->second)), care->second.why))
+        .advise(". After a repair, ", cures::retest(id), " ends the suspension")
         .of_disk(id);
   else if (care != map.disk_care.end() && care->second.trial == map::Trial::out)
     findings
         .warn(FindingCode::disk_tested,
               fmt::format("disk {} on node {} is out and is tested: {}", id, node, reason.text))
+        .advise(". After a repair, ", cures::retest(id), " tests it at once")
         .of_disk(id);
   else if (reason.cause == DownCause::retired)
-    findings
-        .warn(FindingCode::disk_retired,
-              fmt::format("disk {} on node {} was retired: {}", id, node, reason.text))
-        .of_disk(id);
+    find_retired(map, id, reason.text, findings);
   else if (reason.cause == DownCause::device || reason.cause == DownCause::refused)
     findings
         .warn(

@@ -5,6 +5,7 @@
 
 #include "cluster/map/node_addresses.h"
 #include "cluster/wire/path_rules.h"
+#include "mgmt/planning/cures.h"
 #include "mgmt/status/network_matrix.h"
 #include "platform/base/units.h"
 
@@ -54,11 +55,9 @@ void NetworkMatrix::find(Findings& findings) const {
   }
   for (size_t network = 0; network < limits::networks_max; ++network) {
     if (map::is_drained(map_.cluster.drained_networks, network))
-      findings.note(
-          FindingCode::network_setup,
-          fmt::format(
-              "network {0} is drained; when the work is done: sp-node drain-network {0} --end",
-              network + 1));
+      findings.note(FindingCode::network_setup, fmt::format("network {} is drained", network + 1))
+          .advise("; when the work is done, run ",
+                  cures::end_network_drain(static_cast<uint32_t>(network + 1)));
   }
   find_distant_nodes(findings);
   find_unused_addresses(findings);

@@ -8,6 +8,7 @@
 
 #include "cluster/map/fault_sets.h"
 #include "cluster/wire/handshake.h"
+#include "mgmt/planning/cures.h"
 #include "mgmt/planning/stop_text.h"
 #include "platform/base/units.h"
 
@@ -128,10 +129,8 @@ void add_lowered_templates(const map::Map& map, Findings& findings) {
     if (group.copies == 2)
       findings.note(FindingCode::min_copies, text);
     else
-      findings.warn(FindingCode::min_copies,
-                    text + fmt::format(": once all is well again, sp-template update {} "
-                                       "--min-copies 2",
-                                       group.template_name));
+      findings.warn(FindingCode::min_copies, text)
+          .advise(": when all copies are back, run ", cures::need_copies(group.template_name, 2));
   }
 }
 

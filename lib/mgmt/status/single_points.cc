@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "cluster/map/node_roles.h"
+#include "mgmt/planning/cures.h"
 #include "mgmt/status/parts.h"
 
 namespace sp::mgmt {
@@ -32,10 +33,10 @@ void single_point_warnings(const map::Map& map, Findings& findings) {
   if (voters.size() < voters_for_one_loss)
     findings
         .warn(FindingCode::single_point,
-              fmt::format("only {} {} {}, so the loss of one node stops all I/O: run 'sp-node "
-                          "voting NODE yes' until three nodes vote, for example for node {}",
+              fmt::format("only {} {} {}, so the loss of one node stops all I/O",
                           voters.size() == 1 ? "node" : "nodes", some_numbers(voters),
-                          voters.size() == 1 ? "votes" : "vote", may_vote.front()))
+                          voters.size() == 1 ? "votes" : "vote"))
+        .advise(": let three nodes vote, for example with ", cures::let_vote(may_vote.front()))
         .of_nodes(voters);
   if (managers.size() == 1 && !may_manage.empty())
     findings

@@ -166,6 +166,15 @@ void put_tasks(Json& json, const map::Map& map, const Reports& reports) {
   json.end_array();
 }
 
+void put_cure(Json& json, const api::Cure& cure) {
+  using enum api::Cure::Kind;
+  json.key("cure").begin_object();
+  json.put("kind", cure.kind == repair ? "repair" : cure.kind == loss ? "loss" : "choice");
+  json.put("command", cure.command).put("path", cure.path).key("body").raw(cure.json);
+  if (!cure.preview.empty()) json.put("preview", cure.preview);
+  json.end_object();
+}
+
 void put_findings(Json& json, const map::Map& map, const Findings& findings) {
   Severity worst = Severity::note;
   json.key("warnings").begin_array();
@@ -180,7 +189,9 @@ void put_findings(Json& json, const map::Map& map, const Findings& findings) {
       for (const DiskId disk : finding.disks)
         if (map.disks.contains(disk)) nodes.insert(map.disks.at(disk).server.node);
       json.put("code", code_text(finding.code)).put_numbers("nodes", nodes);
-      json.put_numbers("disks", finding.disks).end_object();
+      json.put_numbers("disks", finding.disks);
+      if (finding.cure) put_cure(json, *finding.cure);
+      json.end_object();
     }
   }
   json.end_array().put("severity", worst == Severity::note ? "ok" : severity_text(worst));

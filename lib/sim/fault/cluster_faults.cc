@@ -383,7 +383,6 @@ void ClusterFaults::clog(const Draws& draws) {
 
 void ClusterFaults::heal() {
   running_ = false;
-  healed_at_ = cluster_.world.now();
   holding_ = false;
   held_.clear();
   alive_ = std::make_shared<char>();

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "sim/actor/adviser.h"
 #include "sim/actor/membership.h"
 #include "sim/cluster/cluster.h"
 #include "sim/fault/atlas.h"
@@ -149,6 +150,7 @@ class ClusterFaults {
   using Harm = std::function<bool(const disk::JournalBinding& journal, const std::string& drive)>;
   void harm_journal(const Draws& draws, const Slot& slot, const Harm& harm);
   std::string check_journals();
+  bool has_troubled_journal() const;
   void damage_beacon(const Draws& draws);
   std::optional<Slot> slot_of(DiskId disk);
   bool is_untouched(const Slot& slot) const;
@@ -164,7 +166,7 @@ class ClusterFaults {
   bool is_inside(DiskId disk) const;  // in a node of the cluster
   const map::Map* map_to_act_on(io::Instant& last, io::Duration pause);
   void retire_old_ids();
-  void retest_retired_disks();
+  void follow_advice();
   void follow_refusals();
   void follow_marks();
 
@@ -189,6 +191,8 @@ class ClusterFaults {
   Cluster& cluster_;
   Membership membership_{cluster_};
   Copies copies_{cluster_};
+  // The atlas decides what is lost, so the adviser gives nothing up.
+  Adviser adviser_{cluster_, std::chrono::seconds(1), false};
   std::vector<Fault> plan_;
   bool running_ = false, holding_ = false;
   std::vector<std::function<void()>> held_;  // repairs that wait
@@ -206,13 +210,14 @@ class ClusterFaults {
   // start.
   std::map<DiskId, uint32_t> kept_;
   std::set<DiskId> rotten_logs_;         // of the doubted: they may have forgotten
-  std::set<DiskId> without_journal_;     // lost with it: they must not open
+  // Lost with it, and the generation of their binding. They open only after they have given it up.
+  std::map<DiskId, uint64_t> without_journal_;
   std::set<std::string> dead_journals_;  // for a while
   DiskId liar_ = 0;
   std::map<DiskId, uint32_t> missed_;  // looks at which a lost disk was not opened by its server
   uint32_t shelves_ = 0;
   DiskId disk_last_ = 0;
-  io::Instant retired_at_{}, placed_at_{}, retested_at_{}, followed_at_{}, healed_at_{};
+  io::Instant retired_at_{}, placed_at_{}, advised_at_{}, followed_at_{};
   DiskId outside_ = 0;  // of placement
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 };

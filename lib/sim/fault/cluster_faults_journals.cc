@@ -121,7 +121,7 @@ void ClusterFaults::bring_old_journal_back(const Draws& draws, const Slot& slot,
 
 void ClusterFaults::harm_journal(const Draws& draws, const Slot& slot, const Harm& harm) {
   auto& disks = cluster_.world.disks();
-  if (!is_untouched(slot) || !observe() || !atlas_.may_lose(slot.disk())) return;
+  if (!is_untouched(slot) || !observe() || !atlas_.may_doubt(slot.disk())) return;
   cluster_.end_server(*slot.node, Death::power);
   after(draws, 1500, [this, id = slot.node->id] { cluster_.start_node(cluster_.node(id)); });
   const auto copy_at = [&](uint64_t offset) {
@@ -134,17 +134,33 @@ void ClusterFaults::harm_journal(const Draws& draws, const Slot& slot, const Har
     return;
   cluster_.note("the journal is of no use any more disk=" + std::to_string(slot.disk()));
   atlas_.lose(slot.disk());
-  without_journal_.insert(slot.disk());
+  without_journal_[slot.disk()] = first->journal.generation;
 }
 
+// The binding changes when the journal is given up, and again when the copies are outdated.
 std::string ClusterFaults::check_journals() {
-  for (const DiskId disk : without_journal_) {
-    const auto slot = slot_of(disk);
-    if (slot && slot->node->server->server && slot->node->server->server->store(disk) != nullptr)
-      return "journal: disk " + std::to_string(disk) +
+  for (const auto& [id, generation] : without_journal_) {
+    const auto slot = slot_of(id);
+    if (!slot || !slot->node->server->server || slot->node->server->server->store(id) == nullptr)
+      continue;
+    const auto now = disk::decode_superblock(
+        peek_bytes(cluster_.world.disks(), slot->path(), 0, disk::superblock_bytes).bytes());
+    if (now.ok() && now->journal.generation < generation + 2)
+      return "journal: disk " + std::to_string(id) +
              " is in use without the writes in its journal";
   }
   return "";
+}
+
+bool ClusterFaults::has_troubled_journal() const {
+  if (cluster_.setup.journal_bytes == 0) return false;
+  return std::ranges::any_of(cluster_.nodes, [](const Cluster::Node& node) {
+    if (!node.belongs || !node.server || !node.server->server) return false;
+    server::Server& server = *node.server->server;
+    return std::ranges::any_of(server.disks(), [&server](DiskId disk) {
+      return !server.journal(disk)->state().problem.empty();
+    });
+  });
 }
 
 }  // namespace sp::sim

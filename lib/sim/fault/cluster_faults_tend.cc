@@ -14,7 +14,6 @@ constexpr uint32_t looks_before_given_up = 200;
 constexpr auto retire_interval = milliseconds(500);
 // A registration that was under way when a disk was taken out has ended by then.
 constexpr auto registrations_end = std::chrono::seconds(3);
-constexpr auto second_test_over = std::chrono::seconds(35);  // serve/disk_guard.cc
 }  // namespace
 
 void ClusterFaults::put_empty_disk(const Slot& slot, DiskId id) {
@@ -102,18 +101,16 @@ void ClusterFaults::retire_old_ids() {
   }
 }
 
-// What troubled them has passed, or will. Servers wait for minutes before they test one that was
-// out before, or has failed some tests: longer than a run lasts.
-void ClusterFaults::retest_retired_disks() {
-  const map::Map* const map = map_to_act_on(retested_at_, retire_interval);
+// Servers pause between their own tests for longer than a run lasts. Like an alarm, this calls the
+// adviser only while a disk or a journal is out of use.
+void ClusterFaults::follow_advice() {
+  const map::Map* const map = map_to_act_on(advised_at_, retire_interval);
   if (map == nullptr) return;
-  for (const auto& [id, care] : map->disk_care) {
-    const bool waits = care.trial == map::Trial::out && !running_ &&
-                       (care.times_out > 1 || care.suspended ||
-                        cluster_.world.now() - healed_at_ > second_test_over);
-    if (care.trial == map::Trial::retired || waits)
-      cluster_.administrate(Management::post("SpDiskRetest/" + std::to_string(id)));
-  }
+  const auto is_out = [](const auto& row) { return row.second.trial != map::Trial::none; };
+  if (std::ranges::none_of(map->disk_care, is_out) && !has_troubled_journal()) return;
+  adviser_.passed_over.clear();
+  if (running_) adviser_.passed_over.insert("DISK-TESTED");
+  adviser_.tend();
 }
 
 // What servers advise of disks that the cluster does not take in. A disk that came in the place of
@@ -221,7 +218,7 @@ void ClusterFaults::tend() {
     }
   }
   retire_old_ids();
-  retest_retired_disks();
+  follow_advice();
   place_new_disks();
   membership_.tend();
   if (running_) return;
@@ -230,6 +227,14 @@ void ClusterFaults::tend() {
   for (auto& node : cluster_.nodes) cluster_.start_server(node);
   const auto shelf = shelf_;
   for (const auto& [disk, shelved] : shelf) bring_right_disk_back(disk);
+  // The atlas does not know which of their blocks are damaged until their scrub.
+  for (const auto& [disk, generation] : std::map(without_journal_)) {
+    const auto slot = slot_of(disk);
+    if (!slot)
+      without_journal_.erase(disk);
+    else if (slot->node->server->held == 0)
+      put_empty_disk(*slot, disk);
+  }
   const auto dead = dead_;
   for (const auto& [disk, new_id] : dead) replace_dead(disk);
 }
@@ -283,6 +288,7 @@ bool ClusterFaults::may_open_anew(const std::string& path) const {
 
 std::string ClusterFaults::unsettled() const {
   if (!dead_.empty()) return "a dead disk is not replaced";
+  if (!without_journal_.empty()) return "a disk that has lost its journal is not replaced";
   if (!shelf_.empty()) return "a disk lies on a shelf";
   if (cluster_.world.now() < logs_stalled_until_) return "the disk of an agreement log is stalled";
   const map::Map* const map = cluster_.newest_map();
