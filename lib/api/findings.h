@@ -38,14 +38,13 @@ std::string_view severity_text(Severity severity);
 struct Cure {
   enum class Kind {
     repair,  // it risks no data
-    loss,    // it gives up data
-    choice,  // only an administrator can know whether it is wanted
+    loss,    // it gives up data, or accepts stale data
+    choice,  // it ends or changes what an administrator has chosen
   };
   Kind kind = Kind::repair;
   std::string command;  // "sp-disk retest 301"
   std::string path;     // of a POST, after the prefix: "SpDiskRetest/301"
   std::string json = "{}";
-  std::string preview{};  // of a loss: the path of a GET that lists the ranges
 };
 
 struct Finding {

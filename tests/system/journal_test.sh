@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# journal_test.sh: disks get journals in service, keep their content through kills, stay down without
-# a journal that they need, and are read by the rescue tools.
+# journal_test.sh: disks get journals in service, keep their content through kills, wait for a
+# journal that they need, and are read by the rescue tools.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what the sourced files set and evaluate
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
@@ -45,6 +45,9 @@ cluster start 3 --only serve >/dev/null
 healthy
 
 kill_after_write 2
+[ "$(sp-disk-scan --journals --format=tsv --no-header "$dir"/journal[13] | cut -f2 | xargs)" = "101 301" ] ||
+  fail "the scan does not tell whose the journals are"
+sp-disk-scan --toml "$drive" | grep -Fx "journals = [\"$dir/journal3\"]" >/dev/null
 refused "the journal of disk 301" sp-disk-init --id 9 "$dir/journal3"
 mv "$dir/journal3" "$dir/moved"
 refused "which is missing" sp-disk-check "$drive"

@@ -37,15 +37,18 @@ api::Cure let_vote(NodeId node) {
 }
 
 api::Cure accept_outdated() {
-  return {Kind::loss, "sp-disk accept-outdated", "SpOutdatedAccept", "{}", "SpOutdatedRanges"};
+  return {Kind::loss, "sp-disk accept-outdated", "SpOutdatedAccept"};
 }
 
 // The command also forgets the disk.
 api::Cure accept_loss(DiskId disk) {
-  api::Cure cure = cure_by(Kind::loss, fmt::format("sp-disk forget {0} {0} --accept-loss", disk),
-                           api::DiskIgnore{std::to_string(disk)});
-  cure.preview = fmt::format("DiskLosses/{}", disk);
-  return cure;
+  return cure_by(Kind::loss, fmt::format("sp-disk forget {0} {0} --accept-loss", disk),
+                 api::DiskIgnore{std::to_string(disk)});
+}
+
+std::string preview_of(const api::Cure& loss) {
+  const size_t disk = loss.path.find('/');
+  return disk == std::string::npos ? "SpOutdatedRanges" : "DiskLosses" + loss.path.substr(disk);
 }
 
 api::Cure allow_reads(DiskId disk) {

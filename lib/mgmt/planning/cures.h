@@ -12,6 +12,7 @@ api::Cure let_vote(NodeId node);
 
 api::Cure accept_outdated();
 api::Cure accept_loss(DiskId disk);
+std::string preview_of(const api::Cure& loss);  // the path of the GET that lists its ranges
 
 api::Cure allow_reads(DiskId disk);
 api::Cure forget(DiskId disk);

@@ -8,6 +8,7 @@
 #include "api/fields.h"
 #include "cluster/map/row_walk.h"
 #include "cluster/map/target_rules.h"
+#include "mgmt/planning/cures.h"
 #include "mgmt/planning/drive_states.h"
 #include "mgmt/planning/erasure.h"
 #include "mgmt/planning/planned_warnings.h"
@@ -171,7 +172,7 @@ void put_cure(Json& json, const api::Cure& cure) {
   json.key("cure").begin_object();
   json.put("kind", cure.kind == repair ? "repair" : cure.kind == loss ? "loss" : "choice");
   json.put("command", cure.command).put("path", cure.path).key("body").raw(cure.json);
-  if (!cure.preview.empty()) json.put("preview", cure.preview);
+  if (cure.kind == loss) json.put("preview", cures::preview_of(cure));
   json.end_object();
 }
 

@@ -1,5 +1,10 @@
 #include "tools/cli/lost_config.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <set>
+
 #include "cluster/map/map.h"
 #include "cluster/map/node_addresses.h"
 #include "tools/cli/config.h"
@@ -20,6 +25,14 @@ constexpr const char* comments =
     "set.\n"
     "#    Without the right disk_secret, encrypted disks are locked: do not make a new secret.\n";
 
+std::string comment_on_journals(const std::set<NodeId>& nodes) {
+  if (nodes.empty()) return "";
+  return fmt::format(
+      "#  - Any journals of hard disks that were not scanned are missing, on node{} {}. Run\n"
+      "#    'sp-disk-scan --journals' there, and list them in 'journals' of that node.\n",
+      nodes.size() == 1 ? "" : "s", fmt::join(nodes, ", "));
+}
+
 NodeConfig node_of(const map::Node& row) {
   NodeConfig node;
   node.id = row.id;
@@ -37,7 +50,7 @@ NodeConfig node_of(const map::Node& row) {
 
 }  // namespace
 
-std::string lost_config(const map::Map& map, const std::map<DiskId, std::string>& found) {
+std::string lost_config(const map::Map& map, const std::map<DiskId, FoundDisk>& found) {
   Config config;
   config.cluster_name = map.cluster.name;
   config.cluster_id = map.cluster.id;
@@ -57,15 +70,19 @@ std::string lost_config(const map::Map& map, const std::map<DiskId, std::string>
       server.port = address->port;
     }
   }
+  std::set<NodeId> unscanned;
   for (const auto& [id, disk] : map.disks) {
     const auto node = config.nodes.find(disk.server.node);
     if (node == config.nodes.end()) continue;
     const auto server = node->second.servers.find(disk.server.instance);
     const auto here = found.find(id);
     if (server != node->second.servers.end())
-      server->second.disks.push_back(here == found.end() ? disk.device : here->second);
+      server->second.disks.push_back(here == found.end() ? disk.device : here->second.path);
+    if (here != found.end() && !here->second.journal.empty())
+      node->second.journals.push_back(here->second.journal);
+    if (here == found.end() && !disk.solid_state) unscanned.insert(disk.server.node);
   }
-  return comments + show_config(config);
+  return comments + comment_on_journals(unscanned) + show_config(config);
 }
 
 }  // namespace sp::cli

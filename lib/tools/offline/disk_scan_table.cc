@@ -89,13 +89,14 @@ int scan_outcome(const std::vector<rescue::Seen>& seen, const std::string& progr
 }
 
 Result<std::string> toml_of(std::vector<rescue::Seen> seen) {
-  std::map<DiskId, std::string> found;
+  std::map<DiskId, cli::FoundDisk> found;
   for (const rescue::Seen& one : seen)
     if (one.superblock)
-      found[one.superblock->disk] =
+      found[one.superblock->disk] = {
           io::file_below(one.path) != one.path || one.path.starts_with(io::direct_prefix)
               ? one.path
-              : std::filesystem::absolute(one.path).lexically_normal().string();
+              : std::filesystem::absolute(one.path).lexically_normal().string(),
+ one.superblock->journal.path()};
   // One that tells nothing does not matter while another one does.
   const auto tells = [](const rescue::Seen& one) { return one.found.ok(); };
   if (std::any_of(seen.begin(), seen.end(), tells)) std::erase_if(seen, std::not_fn(tells));

@@ -30,6 +30,7 @@ void ClusterView::Disk::fields(api::Schema& v) {
   v("ssd", is_flash);
   v("state", state, api::as::newer);
   v("serial", serial);
+  v("journal", journal, api::as::optional);
 }
 
 void ClusterView::Group::fields(api::Schema& v) { v("disks", disks); }

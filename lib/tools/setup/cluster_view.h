@@ -32,7 +32,7 @@ struct ClusterView {
     uint32_t server_number = 0;  // node + 1000 * (instance - 1)
     std::string device;          // before version 0.4: empty while it is down
     bool is_flash = false;
-    std::string state = "up", serial{};
+    std::string state = "up", serial{}, journal{};
     bool is_up() const { return state == "up" || state == "draining"; }
     NodeId node() const { return static_cast<NodeId>(server_number % 1000); }
     uint8_t server() const { return static_cast<uint8_t>(server_number / 1000 + 1); }

@@ -35,10 +35,10 @@ check_new_cluster() {
 plan_new_cluster() {
   local server
   meet_servers
+  id=$(setting id 2>/dev/null) || id=$(random_hex 8)
   for server in "${servers[@]}"; do
     print_facts "$server" $((server - first_unnumbered))
   done >"$stage/facts"
-  id=$(setting id 2>/dev/null) || id=$(random_hex 8)
   make_plan new "$cluster" "$id" "$stage/facts" "$stage/sp.toml"
   own=$((own - first_unnumbered))
   ! is_hypervisor "$own" ||

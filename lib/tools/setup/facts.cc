@@ -25,8 +25,15 @@ Status add_fact(const std::vector<std::string>& words, std::vector<Computer>& co
                          {}});
     return {};
   }
-  if (words[0] == "journal" && words.size() == 2 && !computers.empty()) {
-    computers.back().journal_drive = words[1];
+  if (words[0] == "journal" && words.size() >= 2 && !computers.empty()) {
+    Computer& computer = computers.back();
+    computer.journal_drive = words[1];
+    for (size_t index = 2; index < words.size(); ++index) {
+      std::optional<DiskId>& holder = computer.journal_holders.emplace_back();
+      if (words[index] == "-") continue;
+      SP_TRY(const uint64_t disk, parse_number(words[index], UINT16_MAX));
+      holder = static_cast<DiskId>(disk);
+    }
     return {};
   }
   if (words[0] == "found" && words.size() == 3 && !computers.empty()) {

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "platform/base/limits.h"
-#include "tools/setup/layout.h"
+#include "tools/setup/journal_plan.h"
 
 namespace sp::setup {
 
@@ -227,7 +227,7 @@ Result<Layout> plan_growth(ConfigText file, const std::vector<Computer>& compute
     for (const Drive& drive : computer.drives)
       SP_CHECK(place_new_drive(layout, view, computer, find_drive(layout.file, id, drive), groups,
                                replaced));
-    SP_CHECK(place_journals(layout, id, computer));
+    SP_CHECK(place_journals(layout, id, computer, view));
   }
   if (replaced.empty()) add_growth_remarks(layout, view);
   return layout;

@@ -2,41 +2,63 @@
 # The journals of hard disks: a drive on flash is cut into one for each, and each disk takes its own
 # once it is up.
 
+# Runs on the server of a drive. For each partition, or for the undivided drive, it prints the disk
+# whose journal that is, 0 for a spare, or "-".
+journal_holders() { # path, id of the cluster
+  local device count=0 part parts=("$1")
+  device=$(readlink -f "$1")
+  [ ! -b "$1" ] || count=$(cat "/sys/class/block/${device##*/}"/*/partition 2>/dev/null | wc -l)
+  [ "$count" -ne 1 ] || return 0 # a drive is never cut into one part
+  [[ $device != *[0-9] ]] || device+=p
+  [ "$count" -eq 0 ] || mapfile -t parts < <(seq -f "$device%g" "$count")
+  for part in "${parts[@]}"; do
+    sp-disk-scan --journals --format=tsv --no-header "$part" 2>/dev/null |
+      awk -F'\t' -v id="$2" '$3 == id { disk = $2 } END { print disk == "" ? "-" : disk }'
+  done | paste -sd' '
+}
+
 print_journal_drive() { # server
-  local drive
-  drive=$(call "$1" describe_drive "${journal_drive[$1]}") ||
+  local drive holders
+  { drive=$(call "$1" describe_drive "${journal_drive[$1]}") &&
+    holders=$(call "$1" journal_holders "${journal_drive[$1]}" "$id"); } ||
     fail 7 "${address[$1]} does not answer"
-  echo "journal ${drive%,*}"
+  echo "journal ${drive%,*} $holders"
 }
 
-# Calls FUNCTION NODE DRIVE [--parts N], unless the first disk has taken its journal there.
-if_journals_are_new() { # function, node
-  local drive first others said parts=()
-  read -r drive first others < <(planned "journal $2") || return 0
-  ! rows sp-disk list --timeout 5s 2>/dev/null |
-    awk -F'\t' -v pair="$first" '$1 "=" $NF == pair { found = 1 } END { exit !found }' || return 0
-  said=$(on "$2" sp-disk-init --cluster "$id" --as-journal --dry-run "${first#*=}" 2>&1) || true
-  [[ $said != *"the journal of disk ${first%%=*} of cluster $id"* ]] || return 0
-  [ -z "$others" ] || parts=(--parts "$(wc -w <<<"$first $others")")
-  "$1" "$2" "$drive" "${parts[@]}"
+cut_journal_drive() { # node, drive, parts, options of sp-disk-init...
+  local parts=()
+  [ "$3" -eq 1 ] || parts=(--parts "$3")
+  on "$1" sp-disk-init --cluster "$id" --as-journal "${parts[@]}" "${@:4}" "$2" >/dev/null
 }
 
-check_journal_drive() {
-  local code=0
-  on "$1" sp-disk-init --cluster "$id" --as-journal --dry-run "${@:2}" >/dev/null || code=$?
+check_journals() { # node
+  local drive parts code=0 said
+  if read -r drive parts < <(planned "cut $1"); then
+    cut_journal_drive "$1" "$drive" "$parts" --dry-run || code=$?
+  elif read -r drive parts _ < <(planned "recut $1"); then
+    said=$(cut_journal_drive "$1" "$drive" "$parts" --dry-run 2>&1) || code=$?
+    # It has judged the size before it refuses to overwrite the journals.
+    [ "$code" -ne 5 ] || code=0
+    [ "$code" -eq 0 ] || echo "$said" >&2
+  fi
   [ "$code" -ne 255 ] || fail 7 "${address[$1]} does not answer"
   [ "$code" -eq 0 ] ||
-    fail "$code" "${name[$1]}: $2 cannot hold the journals, and nothing was changed." \
-      "It must be empty, and a whole drive if there are several hard disks"
+    fail "$code" "${name[$1]}: $drive cannot hold the journals, and nothing was changed." \
+      "It must be empty or hold only journals. Several hard disks need a whole drive," \
+      "with 32 MiB for each"
 }
 
-format_journal_drive() {
-  say "${name[$1]}: formats $2 for journals"
-  on "$1" sp-disk-init --as-journal "${@:2}" >/dev/null
+make_journals() { # node
+  local drive parts owners disk
+  if read -r drive parts < <(planned "cut $1"); then
+    say "${name[$1]}: formats $drive for journals"
+    cut_journal_drive "$1" "$drive" "$parts"
+  elif read -r drive parts owners < <(planned "recut $1"); then
+    say "${name[$1]}: cuts $drive into $parts journals. Its disks are slower until they have them"
+    for disk in $owners; do sp-disk journal "$disk" none --timeout 5m >&2; done
+    cut_journal_drive "$1" "$drive" "$parts" --force-overwrite gpt --force-overwrite journal
+  fi
 }
-
-check_journals() { if_journals_are_new check_journal_drive "$1"; }
-make_journals() { if_journals_are_new format_journal_drive "$1"; }
 
 check_level_for_journals() {
   [ -z "$(planned journal)" ] || has_level 11 ||

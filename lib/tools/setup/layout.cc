@@ -76,24 +76,6 @@ Status record_drive(Layout& layout, PlacedDrive& placed, const Computer& compute
   return {};
 }
 
-Status place_journals(Layout& layout, NodeId node, const Computer& computer) {
-  if (computer.journal_drive.empty()) return {};
-  PlacedJournals journals{{computer.journal_drive, computer.journal_drive}, node, {}};
-  for (const PlacedDrive& placed : layout.drives) {
-    if (placed.node != node || placed.drive.medium != Medium::hdd) continue;
-    for (uint32_t part = 0; part < placed.drive.part_count; ++part)
-      journals.disks.push_back(static_cast<DiskId>(placed.first_id + part));
-  }
-  if (journals.disks.empty())
-    return Error(Code::invalid, fmt::format("{}: journal= is for hard disks, and none of the "
-                                            "drives that are named with it is one",
-                                            computer.name));
-  journals.drive.part_count = static_cast<uint32_t>(journals.disks.size());
-  SP_CHECK(layout.file.add_journals(node, journals.drive.disk_paths()));
-  layout.journals.push_back(std::move(journals));
-  return {};
-}
-
 std::string layout_text(const Layout& layout) {
   std::string text;
   const auto& nodes = layout.file.config().nodes;
@@ -113,10 +95,10 @@ std::string layout_text(const Layout& layout) {
       for (uint32_t part = 0; part < placed.drive.part_count; ++part)
         groups[group].push_back(placed.first_id + part);
   }
-  for (const auto& [drive, node, disks] : layout.journals) {
+  for (const auto& [drive, node, parts] : layout.journals) {
     text += fmt::format("journal {} {}", node, drive.path);
-    for (size_t part = 0; part < disks.size(); ++part)
-      text += fmt::format(" {}={}", disks[part], drive.disk_paths()[part]);
+    for (const auto& [disk, part] : parts)
+      text += fmt::format(" {}={}", disk, drive.disk_paths()[part]);
     text += "\n";
   }
   for (const auto& [name, ids] : groups)

@@ -15,11 +15,11 @@ struct PlacedDrive {
   std::vector<std::string> groups;
 };
 
-// A drive on flash, with one part for each of these disks.
+// A drive on flash.
 struct PlacedJournals {
   Drive drive;
   NodeId node = 0;
-  std::vector<DiskId> disks;
+  std::map<DiskId, size_t> parts;  // the index of the journal of each disk
 };
 
 struct NewTemplate {
@@ -34,10 +34,10 @@ struct Layout {
   std::vector<PlacedJournals> journals{};
   std::vector<NewTemplate> templates{};  // "default" is the last one
   std::vector<std::string> remarks{};    // for the administrator
+  std::vector<std::string> steps{};      // lines of the layout
   // Of the plans in change.h:
   std::optional<ConfigText> final_file{};  // when the disks and nodes have left
   std::vector<DiskId> leaving{};           // that the cluster still has
-  std::vector<std::string> steps{};        // lines of the layout
 };
 
 // `file` has no node yet, or is that of an earlier run. Code::refused if that run had other nodes
@@ -64,7 +64,5 @@ PlacedDrive find_drive(const ConfigText& file, NodeId node, const Drive& drive);
 // Chooses a server for the drive unless it has one, and writes the drive into the file.
 Status record_drive(Layout& layout, PlacedDrive& placed, const Computer& computer,
                     uint8_t preferred_server = 0);
-// For the hard disks of this node among the placed drives.
-Status place_journals(Layout& layout, NodeId node, const Computer& computer);
 
 }  // namespace sp::setup

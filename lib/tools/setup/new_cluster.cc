@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <set>
 
-#include "tools/setup/layout.h"
+#include "tools/setup/journal_plan.h"
 
 namespace sp::setup {
 

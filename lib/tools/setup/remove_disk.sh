@@ -55,19 +55,16 @@ erase_keys() { # node, paths...
   done
 }
 
-journal_says() { # node, path
-  on "$1" sp-disk-init --cluster "$id" --as-journal --dry-run "$2" 2>&1 || true
-}
-
 # The new hard disks get the journals of the old ones.
 pass_journals() { # node
-  local path disk heir
+  local path holder heir
   for path in $(planned "flash $1"); do
-    for disk in $(leaving_disks "$1"); do
-      [[ $(journal_says "$1" "$path") == *"the journal of disk $disk of cluster $id"* ]] || continue
+    holder=$(call "$1" journal_holders "$path" "$id")
+    if [[ " $(leaving_disks "$1" | xargs) " == *" ${holder:--} "* ]]; then
       on "$1" sp-disk-init --as-journal --force-overwrite journal "$path" >/dev/null
-    done
-    [[ $(journal_says "$1" "$path") == DEVICE* ]] || continue
+    elif [ "$holder" != 0 ]; then
+      continue
+    fi
     for heir in $(disk_numbers "$1"); do
       cell_is '' "$heir" 20 sp-disk list || continue
       [ "$(call "$1" medium_of "$(cell "$heir" 4 sp-disk list)")" = hdd ] || continue

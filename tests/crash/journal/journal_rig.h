@@ -66,8 +66,8 @@ class JournalRig {
   }
 
   Status open(disk::UnlockFor purpose = disk::UnlockFor::writing) {
-    const auto mode = purpose == disk::UnlockFor::writing ? io::OpenOptions::Mode::read_write
-                                                          : io::OpenOptions::Mode::read_only;
+    const auto mode = purpose == disk::UnlockFor::reading ? io::OpenOptions::Mode::read_only
+                                                          : io::OpenOptions::Mode::read_write;
     device.reset();
     device = disk::stack_on(host(), host().disks.open("/drive", {.mode = mode}).value());
     return blocking([&](auto done) {
@@ -129,6 +129,7 @@ class JournalRig {
       const uint32_t most = 1 + static_cast<uint32_t>(random.below(6));
       world.run_for(std::chrono::microseconds(random.below(30)));
       REQUIRE(world.run_until([&] { return open_calls < most || has_stopped(); }, patience));
+      journal().check_invariants();
     }
   }
   void finish_work() {

@@ -48,6 +48,80 @@ TEST_CASE("journal: a disk stays closed while its journal is gone, and opens whe
   CHECK(rig.superblock_at(0).journal.path() == "/moved");
 }
 
+TEST_CASE("journal: a server opens a disk without it unchanged, until it is back") {
+  JournalRig rig(1);
+  write_three_records(rig);
+  rig.crash();
+  const Buffer before = rig.image_of("/drive");
+  rig.disks().set_dead("/flash", true);
+  REQUIRE(rig.open(disk::UnlockFor::serving).ok());
+  CHECK(rig.wrong_pages() == 3);
+  rig.world.run_for(seconds(20));
+  REQUIRE(rig.journal().lack() != nullptr);
+  CHECK_FALSE(rig.journal().has_returned());
+
+  rig.disks().set_dead("/flash", false);
+  SUBCASE("it comes by itself") { rig.world.run_for(seconds(6)); }
+  SUBCASE("it comes at the last moment") {
+    REQUIRE(rig.world.run_until([&] { return !rig.journal().is_changing(); }, seconds(5)));
+    REQUIRE(rig.blocking([&](auto done) { rig.journal().give_up_own(done); }).ok());
+  }
+  CHECK(rig.journal().has_returned());
+  CHECK(std::ranges::equal(before.bytes(), rig.image_of("/drive").bytes()));
+  const Buffer page = Buffer::allocate(4096);
+  CHECK_FALSE(
+      rig.blocking([&](auto done) { rig.device->read(0, page.mutable_bytes(), done); }).ok());
+  REQUIRE(rig.open(disk::UnlockFor::serving).ok());
+  CHECK(rig.journal().lack() == nullptr);
+  CHECK(rig.wrong_pages() == 0);
+}
+
+TEST_CASE("journal: one that was given up is never replayed, and the lack outlasts each crash") {
+  for (uint64_t operations = 1, ended = 0; ended == 0; operations++) {
+    CAPTURE(operations);
+    JournalRig rig(operations);
+    write_three_records(rig);
+    rig.crash();
+    const Buffer right = rig.image_of("/flash");
+    rig.disks().wipe("/flash");
+    REQUIRE(rig.open(disk::UnlockFor::serving).ok());
+    rig.disks().fail_after("/drive", operations);
+    ended = rig.blocking([&](auto done) { rig.journal().give_up_own(done); }).ok() ? 1 : 0;
+    rig.crash();
+    rig.disks().poke("/flash", 0, right.bytes());
+    REQUIRE(rig.open(disk::UnlockFor::serving).ok());
+    if (!rig.journal().is_given_up()) {
+      CHECK(ended == 0);
+      CHECK(rig.wrong_pages() == 0);
+      continue;
+    }
+    write_three_records(rig);
+    REQUIRE(rig.blocking([&](auto done) { rig.journal().end_lack(done); }).ok());
+    rig.crash();
+    REQUIRE(rig.open().ok());
+    CHECK(rig.journal().is_in_use());
+    CHECK(rig.wrong_pages() == 0);
+  }
+}
+
+TEST_CASE("journal: one that was left is used again only when its drive is fast") {
+  JournalRig rig(1);
+  rig.work(20);
+  const Error why(Code::timed_out, "it is slow");
+  REQUIRE(rig.blocking([&](auto done) { rig.journal().leave(why, done); }).ok());
+  CHECK(rig.journal().state().problem == "it is slow");
+  io::SimDiskOptions slow;
+  slow.latency_mean = std::chrono::milliseconds(200);
+  rig.disks().set_options("/flash", slow);
+  CHECK_FALSE(rig.blocking([&](auto done) { rig.journal().resume(done); }).ok());
+  CHECK(rig.journal().state().problem == "its drive is too slow in a test");
+  rig.disks().set_options("/flash", {});
+  CHECK(rig.blocking([&](auto done) { rig.journal().resume(done); }).ok());
+  CHECK(rig.journal().is_in_use());
+  rig.finish_work();
+  CHECK(rig.wrong_pages() == 0);
+}
+
 TEST_CASE("journal: a store refuses a disk whose journal nobody has opened") {
   JournalRig rig(1);
   rig.crash();
@@ -131,7 +205,7 @@ TEST_CASE("journal: the disk goes on alone when the flash dies or hangs") {
     rig.finish_work();
     CHECK(rig.failed_writes == 0);
     CHECK_FALSE(rig.journal().is_in_use());
-    CHECK_FALSE(rig.journal().is_worth_resuming());
+    CHECK(rig.journal().is_worth_resuming());
     CHECK_FALSE(rig.journal().state().problem.empty());
     rig.crash();
     rig.disks().remove("/flash");

@@ -54,7 +54,8 @@ TEST_CASE("a disk whose journal has failed is named, with the reason") {
   news.journal.problem = "it answers nothing";
   CHECK_EQ(text_of(bench, "JOURNAL"),
            "disk 201 on node 2 works without its journal /dev/nvme0n1p1, so its writes are slow: "
-           "it answers nothing\n");
+           "it answers nothing. The server tests it again; 'sp-disk journal 201 /dev/nvme0n1p1' "
+           "uses it at once\n");
 }
 
 TEST_CASE("a disk that is out is being tested, not retired") {
@@ -66,7 +67,8 @@ TEST_CASE("a disk that is out is being tested, not retired") {
   care.disk = disk;
   care.trial = map::Trial::out;
   CHECK_EQ(text_of(bench, "DISK-TESTED"),
-           "disk 201 on node 2 is out and is tested: it answers nothing\n");
+           "disk 201 on node 2 is out and is tested: it answers nothing. After a repair, "
+           "'sp-disk retest 201' tests it at once\n");
   CHECK_EQ(text_of(bench, "DISK-RETIRED"), "");
   // The alarm that asks for a new drive goes by this.
   const auto retired_in_figures = [&] {
@@ -80,7 +82,7 @@ TEST_CASE("a disk that is out is being tested, not retired") {
   care.trial = map::Trial::retired;
   CHECK_EQ(retired_in_figures(), "201");
   CHECK_EQ(text_of(bench, "DISK-TESTED"), "");
-  CHECK_EQ(text_of(bench, "DISK-RETIRED"), "disk 201 on node 2 was retired: it answers nothing\n");
+  CHECK_EQ(text_of(bench, "DISK-RETIRED"), "disk 201 on node 2 was retired: it answers nothing. If its drive is intact, 'sp-disk retest 201' brings it back\n");
   const api::Value disks = bench.data("GET", "DisksList");
   CHECK_EQ(disks["201"]["state"].text_or_empty(), "retired");
 }

@@ -95,6 +95,24 @@ TEST_CASE("a drive for journals gets one part for each hard disk, also for disks
   CHECK(added->file.config().nodes.at(2).journals == std::vector<std::string>{"/j"});
 }
 
+TEST_CASE_FIXTURE(ThreeNodes, "a drive with too few journals is cut again, if all are free to go") {
+  const auto plan = [this](const std::string& holders) {
+    return add(nodes_with(2, 2, "drive /c /c 1 hdd\njournal /j " + holders + "\n"));
+  };
+  CHECK(says(plan("-"), "\ncut 2 /j 1\n"));
+  CHECK(says(plan("0 -"), "journal 2 /j 202=/j1\n"));
+  CHECK(says(plan("201 0"), "journal 2 /j 202=/j2\n"));
+  CHECK_FALSE(says(plan("201 0"), "cut "));
+  CHECK(says(plan("201"), "journal 2 /j 201=/j1 202=/j2\n"));
+  CHECK(says(plan("201"), "recut 2 /j 2 201\n"));
+  CHECK(says(plan("201 -"), "holds a partition that is no journal; nothing was changed"));
+  CHECK(says(plan("101"), "holds the journal of disk 101; nothing was changed"));
+  view.disks.at("201").is_flash = false;
+  CHECK(says(plan("0"), "recut 2 /j 2\n"));
+  view.disks.at("201").state = "down";
+  CHECK(says(plan("201"), "holds the journal of disk 201; nothing was changed"));
+}
+
 TEST_CASE("no rack gets the majority of the votes") {
   const std::string two =
       nodes_with(1, 3, flash_drive, "2 a") + nodes_with(4, 6, flash_drive, "2 b");
