@@ -55,6 +55,8 @@ struct Finding {
   std::set<NodeId> nodes{};
   std::set<DiskId> disks{};
   std::optional<Cure> cure{};
+  // A warning that monitors treat as critical: all serves, but one more failure may end that.
+  bool is_urgent = false;
 
   // Appends the command in quotes to the text, between `before` and `after`.
   Finding& advise(std::string_view before, Cure advised, std::string_view after = {}) {

@@ -60,11 +60,6 @@ make_journals() { # node
   fi
 }
 
-check_level_for_journals() {
-  [ -z "$(planned journal)" ] || has_level 11 ||
-    fail 5 "journals need feature level 11, and nothing was changed. See sp-upgrade(7)"
-}
-
 attach_journals() { # node
   local pair
   for pair in $(planned "journal $1" | cut -d' ' -f2-); do
