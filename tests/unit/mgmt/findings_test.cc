@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "fake_member.h"
+#include "mgmt/planning/cures.h"
 #include "mgmt/status/parts.h"
 
 using namespace sp;
@@ -86,6 +87,35 @@ TEST_CASE("a template that still takes writes with one copy of three is reminded
   const Found found = look(bench);
   CHECK(found.health == "warning");
   CHECK_MESSAGE(found.count("sp-template update t3 --min-copies 2") == 1, found.all());
+}
+
+TEST_CASE("a finding carries the command of its text as a call") {
+  Bench bench;
+  bench.member.row.groups.at(1).min_copies = 1;
+  const api::Value status = bench.data("GET", "SpStatus");
+  const api::Value& finding = status["warnings"].elements().at(0);
+  CHECK(api::to_json(finding["cure"]) ==
+        R"({"kind":"choice","command":"sp-template update t3 --min-copies 2",)"
+        R"("path":"VolumeTemplateUpdate/t3","body":{"minCopies":2}})");
+}
+
+TEST_CASE("the service understands the call of each cure") {
+  namespace cures = mgmt::cures;
+  for (const api::Cure& cure :
+       {cures::retest(101), cures::use_journal(101, "/j"), cures::let_vote(3),
+        cures::accept_outdated(), cures::accept_loss(101), cures::allow_reads(101),
+        cures::forget(101), cures::cancel_drain(101), cures::end_network_drain(1),
+        cures::need_copies("t3", 2)}) {
+    CAPTURE(cure.command);
+    Bench bench;
+    const auto answer = bench.start("POST", cure.path, cure.json);
+    bench.settle();
+    const std::string body = answer->has_value() ? (*answer)->body : "";
+    CHECK(body.find("noSuchCall") == std::string::npos);
+    CHECK(body.find("invalidParam") == std::string::npos);
+    if (cure.kind == api::Cure::Kind::loss)
+      CHECK(bench.data("GET", cures::preview_of(cure)).array() != nullptr);
+  }
 }
 
 TEST_CASE("a client that is down while volumes are attached to it is critical") {
