@@ -1,5 +1,7 @@
 #include "cluster/wire/handshake.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "cluster/wire/frame.h"
@@ -107,10 +109,10 @@ Status Handshake::take_hello(Bytes bytes) {
                  "handshake: the peer does not speak this protocol; is the port right?");
   const uint8_t common = std::min(own_.protocol_newest, hello.protocol_newest);
   if (common < std::max(least_of(own_), least_of(hello)) || common == 0) {
-    const std::string advice = hello.protocol_newest < Versions().protocol_least
-                                   ? std::string("install release ") + release_least +
-                                         " on the peer first, see sp-upgrade(7)"
-                                   : "upgrade the older one";
+    const std::string advice =
+        hello.protocol_newest < Versions().protocol_least
+            ? fmt::format("install release {} on the peer first, see sp-upgrade(7)", release_least)
+            : "upgrade the older one";
     return Error(Code::invalid, "handshake: the peer speaks protocol version " + range_text(hello) +
                                     ", this service " + range_text(own_) + "; " + advice);
   }
