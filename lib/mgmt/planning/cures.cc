@@ -36,9 +36,7 @@ api::Cure let_vote(NodeId node) {
                  api::SpNodeSetVoting{std::to_string(node), true});
 }
 
-api::Cure accept_outdated() {
-  return {Kind::loss, "sp-disk accept-outdated", "SpOutdatedAccept"};
-}
+api::Cure accept_outdated() { return {Kind::loss, "sp-disk accept-outdated", "SpOutdatedAccept"}; }
 
 // The command also forgets the disk.
 api::Cure accept_loss(DiskId disk) {

@@ -146,13 +146,11 @@ void planned_warnings(const map::Map& map, const std::vector<member::ServiceRepo
           .advise("; after that, run ", cures::forget(id))
           .of_disk(id);
     else if (left.empty() && !map.disk_serves(id))
-      findings
-          .note(FindingCode::disk_drained, who + " was drained and is offline")
+      findings.note(FindingCode::disk_drained, who + " was drained and is offline")
           .advise(": run ", cures::forget(id))
           .of_disk(id);
     else if (left.empty())
-      findings
-          .note(FindingCode::disk_drained, who + " is empty, and may be pulled")
+      findings.note(FindingCode::disk_drained, who + " is empty, and may be pulled")
           .advise("; ", cures::cancel_drain(id), " takes it into use again")
           .of_disk(id);
     else if (care.drain == map::Drain::paused)

@@ -110,11 +110,12 @@ class SetTroubles {
     for (const DiskId disk : map::disks_to_accept(map_)) damaged.push_back(std::to_string(disk));
     if (damaged.empty()) return;
     findings
-        .critical(
-            FindingCode::sets_down,
-            fmt::format("some data has no better copy than on disk{} {}, whose metadata is damaged or whose journal is lost",
-                damaged.size() == 1 ? "" : "s", some_of(damaged, 8)))
-        .advise(": ", cures::accept_outdated(), " serves the newest version of each block that is left")
+        .critical(FindingCode::sets_down,
+                  fmt::format("some data has no better copy than on disk{} {}, whose metadata is "
+                              "damaged or whose journal is lost",
+                              damaged.size() == 1 ? "" : "s", some_of(damaged, 8)))
+        .advise(": ", cures::accept_outdated(),
+                " serves the newest version of each block that is left")
         .of_disks(map::disks_to_accept(map_));
   }
 
@@ -123,8 +124,9 @@ class SetTroubles {
   bool may_be_given_up(const map::DiskSet& set, DiskId disk) const {
     const auto row = map_.disks.find(disk);
     const auto care = map_.disk_care.find(disk);
-    const bool may_return = care != map_.disk_care.end() &&
-                            (care->second.trial == map::Trial::out || care->second.outdated_in != 0);
+    const bool may_return =
+        care != map_.disk_care.end() &&
+        (care->second.trial == map::Trial::out || care->second.outdated_in != 0);
     if (row == map_.disks.end() || row->second.failure.empty() || may_return) return false;
     const auto serves = [this](DiskId other) { return map_.disk_serves(other); };
     return map::is_last_intact_copy(map_, set, disk) ||
@@ -282,8 +284,8 @@ void advise_on_reads(const map::Map& map, const std::vector<SetId>& below, Findi
     (is_allowed ? allowed : others).insert(disk);
   }
   if (others.empty()) {
-    finding.text += fmt::format("reads were allowed on {} (repeat that if copies have failed since)",
-                                disks_text(allowed));
+    finding.text += fmt::format(
+        "reads were allowed on {} (repeat that if copies have failed since)", disks_text(allowed));
     return;
   }
   finding.advise("reads that could be stale, unless ",

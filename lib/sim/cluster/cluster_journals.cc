@@ -14,10 +14,12 @@ std::string add_spare_journal(Cluster& cluster) {
   do {
     path = cluster.path_prefix + "/journal" + std::to_string(++number);
   } while (!media.add(path, bytes).ok());
-  const Buffer anchor = disk::journal::encode_anchor({.cluster = cluster.cluster_id,
-                                                      .uuid = number,
-                                                      .ring_pages = disk::journal::ring_pages_for(bytes)});
-  for (const uint64_t offset : disk::journal::anchor_offsets) media.poke(path, offset, anchor.bytes());
+  const Buffer anchor =
+      disk::journal::encode_anchor({.cluster = cluster.cluster_id,
+                                    .uuid = number,
+                                    .ring_pages = disk::journal::ring_pages_for(bytes)});
+  for (const uint64_t offset : disk::journal::anchor_offsets)
+    media.poke(path, offset, anchor.bytes());
   return path;
 }
 

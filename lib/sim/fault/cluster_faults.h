@@ -209,7 +209,7 @@ class ClusterFaults {
   // Of the doubted, those that are not replaced when they forget, and how often one could not
   // start.
   std::map<DiskId, uint32_t> kept_;
-  std::set<DiskId> rotten_logs_;         // of the doubted: they may have forgotten
+  std::set<DiskId> rotten_logs_;  // of the doubted: they may have forgotten
   // Lost with it, and the generation of their binding. They open only after they have given it up.
   std::map<DiskId, uint64_t> without_journal_;
   std::set<std::string> dead_journals_;  // for a while

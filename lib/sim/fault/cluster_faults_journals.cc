@@ -146,8 +146,7 @@ std::string ClusterFaults::check_journals() {
     const auto now = disk::decode_superblock(
         peek_bytes(cluster_.world.disks(), slot->path(), 0, disk::superblock_bytes).bytes());
     if (now.ok() && now->journal.generation < generation + 2)
-      return "journal: disk " + std::to_string(id) +
-             " is in use without the writes in its journal";
+      return "journal: disk " + std::to_string(id) + " is in use without the writes in its journal";
   }
   return "";
 }

@@ -114,8 +114,8 @@ void JournalDisk::test_flash(uint64_t position, io::Instant deadline, const Done
   const auto written = [this, zeros, position, deadline, done](const Status& status) {
     if (status.ok() && host_.clock.now() <= deadline)
       return test_flash(position + 1, deadline, done);
-    flash_failure_ = status.ok() ? Error(Code::timed_out, "its drive is too slow in a test")
-                                 : status.error();
+    flash_failure_ =
+        status.ok() ? Error(Code::timed_out, "its drive is too slow in a test") : status.error();
     done(*flash_failure_);
   };
   flash_.device->write_gathered(flash_.anchor.offset_of(position), {&bytes, 1}, io::Durable::yes,
@@ -136,7 +136,8 @@ void JournalDisk::suspend(Done done) {
 }
 
 bool JournalDisk::is_worth_resuming() const {
-  if (is_changing_ || failure_ || lack_ || !is_writable_ || superblock_.journal.uuid == 0) return false;
+  if (is_changing_ || failure_ || lack_ || !is_writable_ || superblock_.journal.uuid == 0)
+    return false;
   if (mode_ == Mode::off) return flash_failure_.has_value();
   return flash_.anchor.has_clear_text != 0 && is_all_encrypted(superblock_);
 }

@@ -52,8 +52,8 @@ class Search : public std::enable_shared_from_this<Search> {
       // In a later turn: a completion must not destroy its disk.
       self->host_.reactor.post([self, takes] {
         if (!takes) return self->look(true);
-        self->done_(Found{self->paths_[self->at_], std::move(self->device_), self->anchor_,
- self->counts_});
+        self->done_(
+            Found{self->paths_[self->at_], std::move(self->device_), self->anchor_, self->counts_});
       });
     });
   }

@@ -45,10 +45,9 @@ class Unlocking : public std::enable_shared_from_this<Unlocking> {
     copies_differ_ = copies.first.ok() && copies.last.ok() &&
                      copies.first->keys.generation != copies.last->keys.generation;
     if (disk_.journal() == nullptr) return use_key();
-    disk_.journal()->open(*chosen, keys_.journals, purpose_ != UnlockFor::reading,
-                          [self = shared_from_this()](const Status& status) {
-                            self->journal_opened(status);
-                          });
+    disk_.journal()->open(
+        *chosen, keys_.journals, purpose_ != UnlockFor::reading,
+        [self = shared_from_this()](const Status& status) { self->journal_opened(status); });
   }
 
   void journal_opened(const Status& status) {

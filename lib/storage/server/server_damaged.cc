@@ -128,7 +128,8 @@ std::string ServerImpl::why_damaged(const std::string& path, const DamagedDisk& 
       disk.journal != nullptr && disk.journal->lack() != nullptr && !disk.journal->is_given_up();
   if (obstacle.empty() && !awaits_journal)
     return "its damaged metadata is being repaired from other copies";
-  std::string why = (awaits_journal ? *disk.journal->lack() : disk.store->damage()->error).message();
+  std::string why =
+      (awaits_journal ? *disk.journal->lack() : disk.store->damage()->error).message();
   if (obstacle.empty())
     return why + ". Unless the journal is back within a few minutes, other copies repair the disk";
   if (disk.restorer && !disk.restorer->obstacle().empty())

@@ -9,7 +9,8 @@ disk::JournalDisk* ServerImpl::journal(DiskId id) {
   return disk == nullptr ? nullptr : disk->journal;
 }
 
-// A journal that only comes late saves a comparison of all objects, so the other copies wait for it.
+// A journal that only comes late saves a comparison of all objects, so the other copies wait for
+// it.
 bool ServerImpl::is_journal_given_up(DamagedDisk& disk) {
   if (disk.journal->is_given_up()) return true;
   const bool may_return = disk.journal->lack()->code() != Code::damaged;

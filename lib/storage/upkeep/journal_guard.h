@@ -1,6 +1,7 @@
-// JournalGuard: cares for the journals of a server's disks (disk/journal_disk.h). It leaves a journal
-// that DiskJudge finds slow. A journal that is slow, has failed or is missing is tested with growing
-// pauses, and is used again when it passes. The disk serves meanwhile, so the cluster is not asked.
+// JournalGuard: cares for the journals of a server's disks (disk/journal_disk.h). It leaves a
+// journal that DiskJudge finds slow. A journal that is slow, has failed or is missing is tested
+// with growing pauses, and is used again when it passes. The disk serves meanwhile, so the cluster
+// is not asked.
 //
 // Owned by the server. Thread rule: one reactor.
 #pragma once

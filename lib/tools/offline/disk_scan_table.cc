@@ -96,7 +96,7 @@ Result<std::string> toml_of(std::vector<rescue::Seen> seen) {
           io::file_below(one.path) != one.path || one.path.starts_with(io::direct_prefix)
               ? one.path
               : std::filesystem::absolute(one.path).lexically_normal().string(),
- one.superblock->journal.path()};
+          one.superblock->journal.path()};
   // One that tells nothing does not matter while another one does.
   const auto tells = [](const rescue::Seen& one) { return one.found.ok(); };
   if (std::any_of(seen.begin(), seen.end(), tells)) std::erase_if(seen, std::not_fn(tells));

@@ -29,7 +29,7 @@ struct Computer {
   uint32_t core_count = 1;
   std::string fault_set;
   std::vector<Drive> drives;
-  std::string journal_drive{};            // for the journals of its hard disks; empty: none
+  std::string journal_drive{};  // for the journals of its hard disks; empty: none
   // Whose journal each partition of it is, or the undivided drive. 0: a spare. None: no journal.
   std::vector<std::optional<DiskId>> journal_holders{};
   std::map<DiskId, std::string> found{};  // the disks of the cluster on its drives

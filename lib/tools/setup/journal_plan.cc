@@ -90,11 +90,12 @@ Status place_journals(Layout& layout, NodeId node, const Computer& computer,
     }
     journals.drive.part_count = static_cast<uint32_t>(disks.size());
     for (const DiskId disk : disks) journals.parts.emplace(disk, journals.parts.size());
-    layout.steps.push_back(fmt::format("{} {} {} {}{}", step, node, computer.journal_drive,
-                                       disks.size(), releasing));
+    layout.steps.push_back(
+        fmt::format("{} {} {} {}{}", step, node, computer.journal_drive, disks.size(), releasing));
   }
   std::vector<std::string> paths;
-  for (const auto& [disk, part] : journals.parts) paths.push_back(journals.drive.disk_paths()[part]);
+  for (const auto& [disk, part] : journals.parts)
+    paths.push_back(journals.drive.disk_paths()[part]);
   SP_CHECK(layout.file.add_journals(node, std::move(paths)));
   layout.journals.push_back(std::move(journals));
   return {};

@@ -92,7 +92,8 @@ class WreckCase {
     if (!one_.advance()([&] { return *stopping == 0; }, advice_limit))
       return broken("a server does not stop");
     for (NodeId id = 1; id <= wreck_copies_all; ++id)
-      cluster_.end_server(cluster_.node(id), crash ? Cluster::Death::power : Cluster::Death::process);
+      cluster_.end_server(cluster_.node(id),
+                          crash ? Cluster::Death::power : Cluster::Death::process);
     return {};
   }
 
@@ -102,8 +103,9 @@ class WreckCase {
 
   // After the restart, each region has been written.
   Status fill() {
-    SP_CHECK(one_.post("VolumeCreate", fmt::format(R"({{"name":"wreck","template":"work","size":{}}})",
-                                                   wreck_objects * limits::object_bytes)));
+    SP_CHECK(
+        one_.post("VolumeCreate", fmt::format(R"({{"name":"wreck","template":"work","size":{}}})",
+                                              wreck_objects * limits::object_bytes)));
     SP_CHECK(visitor_.attach("wreck", map::Rights::read_write));
     SP_CHECK(write(0, wreck_blocks));
     SP_CHECK(stop_servers(false));
@@ -111,7 +113,8 @@ class WreckCase {
     SP_CHECK(write(0, wreck_blocks / 2));
     SP_CHECK(one_.wait(std::chrono::milliseconds(1500)));
     return one_.await(
-        "the cluster does not settle", [this] { return cluster_.unsettled().empty(); }, advice_limit);
+        "the cluster does not settle", [this] { return cluster_.unsettled().empty(); },
+        advice_limit);
   }
 
   Status wreck() {
@@ -123,8 +126,9 @@ class WreckCase {
       const std::string& drive = node.server->paths.front();
       wrecks.emplace_back(
           media,
-          region.medium == Region::Medium::flash ? cluster_.journal_of(node, node.server->disks.front())
-                                                 : drive,
+          region.medium == Region::Medium::flash
+              ? cluster_.journal_of(node, node.server->disks.front())
+              : drive,
           region.extents ? region.extents(layout_at(media, drive), cluster_.setup.journal_bytes)
                          : std::vector<Extent>());
     }
@@ -171,7 +175,8 @@ class WreckCase {
       const Result<uint64_t> stamp = visitor_.read(block);
       const std::vector<uint64_t>& ever = stamps_.at(n);
       if (stamp.ok() && *stamp == ever.back()) continue;
-      if (stamp.ok() && was_given_up(block) && (*stamp == 0 || std::ranges::count(ever, *stamp) != 0))
+      if (stamp.ok() && was_given_up(block) &&
+          (*stamp == 0 || std::ranges::count(ever, *stamp) != 0))
         continue;
       if (stamp.ok()) return broken(fmt::format("block {} has other content, silently", block));
       if (stamp.error().code() != Code::damaged || wrecking_.copies < wreck_copies_all)

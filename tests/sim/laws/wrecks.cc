@@ -75,7 +75,10 @@ const std::vector<Region>& regions() {
 }
 
 Wreck::Wreck(io::SimDisks& media, std::string path, std::vector<Extent> extents)
-    : media_(media), path_(std::move(path)), extents_(std::move(extents)), before_(written_pages()) {}
+    : media_(media),
+      path_(std::move(path)),
+      extents_(std::move(extents)),
+      before_(written_pages()) {}
 
 std::vector<std::pair<uint64_t, uint64_t>> Wreck::written_pages() const {
   std::vector<std::pair<uint64_t, uint64_t>> pages;
@@ -101,7 +104,8 @@ void Wreck::damage() {
 
 void Wreck::lose() {
   if (extents_.empty()) return media_.remove(path_);
-  for (const auto& [offset, crc] : written_pages()) media_.make_unreadable(path_, offset, wreck_page);
+  for (const auto& [offset, crc] : written_pages())
+    media_.make_unreadable(path_, offset, wreck_page);
 }
 
 }  // namespace sp::sim::laws

@@ -82,7 +82,9 @@ TEST_CASE("a disk that is out is being tested, not retired") {
   care.trial = map::Trial::retired;
   CHECK_EQ(retired_in_figures(), "201");
   CHECK_EQ(text_of(bench, "DISK-TESTED"), "");
-  CHECK_EQ(text_of(bench, "DISK-RETIRED"), "disk 201 on node 2 was retired: it answers nothing. If its drive is intact, 'sp-disk retest 201' brings it back\n");
+  CHECK_EQ(text_of(bench, "DISK-RETIRED"),
+           "disk 201 on node 2 was retired: it answers nothing. If its drive is intact, 'sp-disk "
+           "retest 201' brings it back\n");
   const api::Value disks = bench.data("GET", "DisksList");
   CHECK_EQ(disks["201"]["state"].text_or_empty(), "retired");
 }
