@@ -39,7 +39,6 @@ struct Wrecking {
   ClusterSetup setup() const {
     ClusterSetup made = plain_setup();
     made.volumes = 0;
-    made.management = 1;
     made.sets = wreck_objects;
     made.disk_slots = 1000;
     made.world.disk.unwritten_is_noise = false;
