@@ -353,19 +353,37 @@ void Recovery::look_for_lost_log() {
     fail(damaged("the log is that of another disk than the superblock says"));
     return;
   }
-  const auto chunk = [this](uint64_t offset, Bytes bytes) -> Status {
-    for (size_t at = 0; at < bytes.size(); at += page_bytes) {
-      const auto page =
-          static_cast<uint32_t>((offset + at - superblock_.layout.table_offset) / page_bytes);
-      const auto home = open_table_home(bytes.subspan(at, page_bytes), superblock_, page);
+  const auto check_homes = [this](uint64_t, Bytes bytes) -> Status {
+    for (uint32_t page = 0; page < bytes.size() / page_bytes; page++) {
+      const auto home =
+          open_table_home(bytes.subspan(size_t{page} * page_bytes, page_bytes), superblock_, page);
       if (home.ok() || home.error().code() == Code::damaged)
         return damaged("the log holds no page of this disk although its tables were written");
     }
     return {};
   };
+  static_assert(uint64_t{group_pages} * page_bytes <= chunk_bytes);
   const uint64_t size =
       std::min<uint64_t>(superblock_.layout.table_bytes / 2, uint64_t{group_pages} * page_bytes);
-  read_range(superblock_.layout.table_offset, size, chunk, &Recovery::accept_round);
+  // The first image of a table page has the sequence 1, so the even home may still be empty.
+  const auto odd_homes_read = [self = shared_from_this(), check_homes, size](Status status) {
+    if (status.ok()) status = check_homes(0, self->chunk_.bytes().first(size));
+    if (!status.ok()) return self->fail(std::move(status).error().with("opening the disk"));
+    self->read_range(table_home_offset(self->superblock_.layout, 0, 0), size, check_homes,
+                     &Recovery::accept_round);
+  };
+  const auto first_page_read = [this, odd_homes_read, size](Status status) {
+    if (!status.ok()) return fail(std::move(status).error().with("no page of the log can be read"));
+    salvage(*device_, table_home_offset(superblock_.layout, 0, 1),
+            chunk_.mutable_bytes().first(size), odd_homes_read);
+  };
+  // The tables of a young disk are empty too, and the scan has taken unreadable pages for zeros.
+  device_->read(page_offset(1), chunk_.mutable_bytes().first(page_bytes),
+                [this, first_page_read](const Status& status) {
+                  if (status.ok()) return first_page_read({});
+                  device_->read(page_offset(1), chunk_.mutable_bytes().first(page_bytes),
+                                first_page_read);
+                });
 }
 
 void Recovery::read_records(uint64_t first, uint64_t last,

@@ -48,6 +48,12 @@ check_journals() { # node
       "with 32 MiB for each"
 }
 
+# Runs on the server of a drive. It fails while something has a partition open.
+remove_partitions() { # path
+  wipefs --all --quiet "$1" 2>&1 || return
+  partx --delete "$1" 2>/dev/null || true # the kernel may have dropped them already
+}
+
 make_journals() { # node
   local drive parts owners disk
   if read -r drive parts < <(planned "cut $1"); then
@@ -56,7 +62,9 @@ make_journals() { # node
   elif read -r drive parts owners < <(planned "recut $1"); then
     say "${name[$1]}: cuts $drive into $parts journals. Its disks are slower until they have them"
     for disk in $owners; do sp-disk journal "$disk" none --timeout 5m >&2; done
-    cut_journal_drive "$1" "$drive" "$parts" --force-overwrite gpt --force-overwrite journal
+    retry 30 call "$1" remove_partitions "$drive" || fail 5 "${name[$1]}: $said. Run this again"
+    # A journal that had failed is not made a spare.
+    cut_journal_drive "$1" "$drive" "$parts" --force-overwrite journal
   fi
 }
 
