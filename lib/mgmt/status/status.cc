@@ -8,6 +8,7 @@
 #include "api/fields.h"
 #include "cluster/map/row_walk.h"
 #include "cluster/map/target_rules.h"
+#include "mgmt/planning/cures.h"
 #include "mgmt/planning/drive_states.h"
 #include "mgmt/planning/erasure.h"
 #include "mgmt/planning/planned_warnings.h"
@@ -176,6 +177,15 @@ void put_tasks(Json& json, const map::Map& map, const Reports& reports) {
   json.end_array();
 }
 
+void put_cure(Json& json, const api::Cure& cure) {
+  using enum api::Cure::Kind;
+  json.key("cure").begin_object();
+  json.put("kind", cure.kind == repair ? "repair" : cure.kind == loss ? "loss" : "choice");
+  json.put("command", cure.command).put("path", cure.path).key("body").raw(cure.json);
+  if (cure.kind == loss) json.put("preview", cures::preview_of(cure));
+  json.end_object();
+}
+
 void put_findings(Json& json, const map::Map& map, const Findings& findings) {
   Severity worst = Severity::note;
   json.key("warnings").begin_array();
@@ -190,7 +200,9 @@ void put_findings(Json& json, const map::Map& map, const Findings& findings) {
       for (const DiskId disk : finding.disks)
         if (map.disks.contains(disk)) nodes.insert(map.disks.at(disk).server.node);
       json.put("code", code_text(finding.code)).put_numbers("nodes", nodes);
-      json.put_numbers("disks", finding.disks).end_object();
+      json.put_numbers("disks", finding.disks);
+      if (finding.cure) put_cure(json, *finding.cure);
+      json.end_object();
     }
   }
   json.end_array().put("severity", worst == Severity::note ? "ok" : severity_text(worst));

@@ -33,6 +33,7 @@ void ClusterView::Disk::fields(api::Schema& v) {
   v("ssd", is_flash);
   v("state", state);
   v("serial", serial);
+  v("journal", journal, api::as::optional);
 }
 
 void ClusterView::Group::fields(api::Schema& v) { v("disks", disks); }
