@@ -113,8 +113,13 @@ void DriveStates::find(Findings& findings) const {
 void DriveStates::find_ill(FindingCode code, std::string wire::DriveNews::*why, const char* word,
                            Findings& findings) const {
   size_t count = 0;
+  std::set<DiskId> unnamed;
   for (const auto& [key, drive] : drives_) {
-    if ((drive.news->*why).empty() || ++count > drives_shown_max) continue;
+    if ((drive.news->*why).empty()) continue;
+    if (++count > drives_shown_max) {
+      unnamed.insert(drive.disks.begin(), drive.disks.end());
+      continue;
+    }
     findings
         .warn(code, fmt::format("drive {} on node {}, with disk{} {}, is {}: {}", key.second,
                                 key.first, drive.disks.size() == 1 ? "" : "s",
@@ -122,8 +127,10 @@ void DriveStates::find_ill(FindingCode code, std::string wire::DriveNews::*why, 
         .of_disks(drive.disks);
   }
   if (count > drives_shown_max)
-    findings.warn(
-        code, fmt::format("{} drives in all are {}: run sp-drive list on the nodes", count, word));
+    findings
+        .warn(code,
+              fmt::format("{} drives in all are {}: run sp-drive list on the nodes", count, word))
+        .of_disks(unnamed);
 }
 
 // One finding for each reason.

@@ -54,16 +54,21 @@ class BandFindings {
 
   void find(const CodedFigures& figures, Findings& findings) const {
     if (!down_.bands.empty())
-      findings.critical(FindingCode::bands_down,
-                        fmt::format("{} fewer than {} columns, and reads of what the others held "
-                                    "wait{}{}",
-                                    subject(down_, "has", "have"), coding_.data, causes(down_),
-                                    volumes_text(down_)));
+      findings
+          .critical(FindingCode::bands_down,
+                    fmt::format("{} fewer than {} columns, and reads of what the others held "
+                                "wait{}{}",
+                                subject(down_, "has", "have"), coding_.data, causes(down_),
+                                volumes_text(down_)))
+          .of_disks(down_.away);
     for (const auto& [how, trouble] : lacking_)
-      findings.warn(FindingCode::columns_missing,
-                    fmt::format("{} {} column{}, and {}{}", subject(trouble, "lacks", "lack"),
-                                how.second, how.second == 1 ? "" : "s",
-                                stands_text(trouble, how.first), causes(trouble)));
+      findings
+          .warn(FindingCode::columns_missing,
+                fmt::format("{} {} column{}, and {}{}", subject(trouble, "lacks", "lack"),
+                            how.second, how.second == 1 ? "" : "s", stands_text(trouble, how.first),
+                            causes(trouble)))
+          .of_disks(trouble.away)
+          .is_urgent = how.first == 0;
     for (const auto& [stands, trouble] : crowded_)
       findings.warn(FindingCode::columns_crowded,
                     fmt::format("{} two columns in one node or fault set, and {}{}",

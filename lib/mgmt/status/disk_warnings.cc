@@ -16,11 +16,6 @@ namespace sp::mgmt {
 
 namespace {
 
-using std::chrono::microseconds;
-using std::chrono::milliseconds;
-
-// Beyond these a server wants to do without the disk (serve/disk_judge.h), and may not.
-constexpr microseconds solid_latency = milliseconds(200), turning_latency = milliseconds(1000);
 constexpr uint64_t repairs_worth_saying = 100;
 constexpr int64_t day_ms = 24 * 3600 * 1000;
 constexpr int64_t scrub_late_ms = 45 * day_ms;
@@ -29,14 +24,6 @@ constexpr size_t ranges_shown_max = 5;
 void look_at_disk(const map::Disk& disk, const wire::DiskNews& news, int64_t now_ms,
                   std::vector<DiskId>& late, Findings& findings) {
   const std::string who = fmt::format("disk {} on node {}", disk.id, disk.server.node);
-  const microseconds latency(static_cast<int64_t>(news.latency_us));
-  if (latency >= (disk.solid_state ? solid_latency : turning_latency))
-    findings
-        .warn(FindingCode::disk_errors,
-              fmt::format("{} is slow: nearly all of its requests take {}; it is taken out if "
-                          "its peers are much faster and have enough copies",
-                          who, format_duration(latency)))
-        .of_disk(disk.id);
   if (news.blocks_repaired >= repairs_worth_saying)
     findings
         .warn(
@@ -107,27 +94,23 @@ void find_lost(const map::Map& map, const std::vector<member::ServiceReport>& re
                                                           ranges.size() - ranges_shown_max));
 }
 
+// What a server says of its own disk is more exact than what its peers see.
 void find_sick(const map::Map& map, const std::vector<member::ServiceReport>& reports,
-               Findings& findings) {
-  std::map<DiskId, const char*> sick;
+               std::map<DiskId, wire::DiskVerdict> sick, Findings& findings) {
   for (const auto& service : reports) {
     for (const DiskId disk : service.report.news.slow.disks)
-      sick[disk] = "answers far more slowly than the other copies, or fails again and again";
-    for (const DiskId disk : service.node.flapping.disks) sick[disk] = "fails again and again";
+      if (map.disk_serves(disk) && !sick.contains(disk))
+        sick[disk] = {"it answers far more slowly than the other copies, or fails again and again",
+                      map::why_not_suspended(map, disk)};
   }
-  for (const auto& [disk, what] : sick) {
-    if (!map.disk_serves(disk)) continue;
-    const std::string why =
-        map.cluster.feature_level < map::level_of_suspension
-            ? fmt::format("a suspension needs feature level {}", map::level_of_suspension)
-            : map::why_not_suspended(map, disk);
-    if (why.empty()) continue;
+  for (const auto& [disk, verdict] : sick)
     findings
         .warn(FindingCode::disk_errors,
-              fmt::format("disk {} on node {} {}, and stays in use: {}", disk,
-                          map.disks.at(disk).server.node, what, why))
+              fmt::format("disk {} on node {} works badly: {}. {}", disk,
+                          map.disks.at(disk).server.node, verdict.fault,
+                          verdict.why_kept.empty() ? "It is being taken out"
+                                                   : "It stays in use: " + verdict.why_kept))
         .of_disk(disk);
-  }
 }
 
 }  // namespace
@@ -136,12 +119,13 @@ void disk_warnings(const map::Map& map, const std::vector<member::ServiceReport>
                    int64_t now_ms, Findings& findings) {
   find_without_journal(map, reports, findings);
   std::vector<DiskId> late;
+  std::map<DiskId, wire::DiskVerdict> sick;
   for (const auto& service : reports) {
     for (const wire::DiskNews& news : service.report.news.disks) {
       const auto disk = map.disks.find(news.disk);
-      if (disk != map.disks.end() && map.disk_serves(news.disk) &&
-          disk->second.server == service.service)
-        look_at_disk(disk->second, news, now_ms, late, findings);
+      if (!map.disk_serves(news.disk) || disk->second.server != service.service) continue;
+      look_at_disk(disk->second, news, now_ms, late, findings);
+      if (!news.verdict.fault.empty()) sick[news.disk] = news.verdict;
     }
   }
   if (!late.empty())
@@ -152,7 +136,7 @@ void disk_warnings(const map::Map& map, const std::vector<member::ServiceReport>
                           late.size() == 1 ? "" : "s", some_numbers(late),
                           late.size() == 1 ? "has" : "have", scrub_late_ms / day_ms))
         .of_disks(late);
-  find_sick(map, reports, findings);
+  find_sick(map, reports, std::move(sick), findings);
   find_lost(map, reports, findings);
 }
 

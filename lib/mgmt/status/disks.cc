@@ -3,9 +3,11 @@
 
 #include <algorithm>
 
+#include "cluster/map/fault_sets.h"
 #include "cluster/map/suspension.h"
 #include "mgmt/planning/down_reasons.h"
 #include "mgmt/planning/object_room.h"
+#include "mgmt/planning/planned_warnings.h"
 #include "mgmt/status/encryption_warnings.h"
 #include "mgmt/status/parts.h"
 #include "platform/base/limits.h"
@@ -29,9 +31,18 @@ Filling filling_of(const member::DiskReport& report) {
   return {std::max(blocks, objects), objects > blocks};
 }
 
+// An administrator has drained it, or has announced work on its node.
+bool may_be_pulled(const map::Map& map, DiskId id, int64_t now_ms) {
+  if (is_expected_down(map, map.disks.at(id).server.node, now_ms)) return true;
+  const auto care = map.disk_care.find(id);
+  return care != map.disk_care.end() && care->second.drain == map::Drain::on &&
+         care->second.healed_ms == 0 && draining(map, id, 0).empty();
+}
+
 // Those whose node or server is down are said with that one, those that know a newer state
 // together.
-void find_down(const map::Map& map, const Reports& reports, DiskId id, Findings& findings) {
+void find_down(const map::Map& map, const Reports& reports, DiskId id, int64_t now_ms,
+               Findings& findings) {
   if (is_locked(reports, map.disks.at(id))) return;  // it has a finding of its own
   const DownReason reason = why_down(map, reports, id);
   const NodeId node = map.disks.at(id).server.node;
@@ -55,10 +66,34 @@ void find_down(const map::Map& map, const Reports& reports, DiskId id, Findings&
         .of_disk(id);
   else if (reason.cause == DownCause::device || reason.cause == DownCause::refused)
     findings
-        .warn(
-            reason.cause == DownCause::device ? FindingCode::disk_down : FindingCode::disk_refused,
-            fmt::format("disk {} on node {} is down: {}", id, node, reason.text))
+        .add(reason.cause == DownCause::device && may_be_pulled(map, id, now_ms)
+                 ? Severity::note
+                 : Severity::warning,
+             reason.cause == DownCause::device ? FindingCode::disk_down : FindingCode::disk_refused,
+             fmt::format("disk {} on node {} is down: {}", id, node, reason.text))
         .of_disk(id);
+}
+
+// `down`: the disks whose absence nobody has announced. Those without data do not count.
+void find_fault_sets_down(const map::Map& map, const std::set<DiskId>& down, int64_t now_ms,
+                          Findings& findings) {
+  if (down.size() < 2) return;
+  std::set<DiskId> missed;
+  const auto add = [&](const auto& disks) {
+    for (const DiskId disk : disks)
+      if (down.contains(disk)) missed.insert(disk);
+  };
+  for (const auto& [id, set] : map.sets) add(set.base), add(set.target);
+  for (const auto& [id, band] : map.bands) add(band.columns);
+  std::set<std::string> fault_sets;
+  for (const DiskId disk : missed) fault_sets.insert(map::fault_set_of(map, disk));
+  if (fault_sets.size() < 2) return;
+  Finding& finding = findings.warn(FindingCode::fault_sets_down,
+                                   fmt::format("{} fault sets lack disks: disks {} are down",
+                                               fault_sets.size(), some_numbers(missed)));
+  finding.of_disks(down).is_urgent = true;
+  for (const auto& [id, node] : map.nodes)
+    if (!node.up && !is_expected_down(map, id, now_ms)) finding.of_node(id);
 }
 
 void find_full(const std::map<DiskId, Filling>& filling, Findings& findings) {
@@ -126,8 +161,10 @@ std::string with_disks(const std::vector<DiskId>& disks) {
   return fmt::format(", with disk{} {}", disks.size() == 1 ? "" : "s", some_numbers(disks));
 }
 
-FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, Findings& findings) {
+FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
+                    Findings& findings) {
   std::map<DiskId, Filling> filling;
+  std::set<DiskId> down;
   uint64_t up = 0, capacity = 0, used = 0;
   std::map<DiskId, const member::DiskReport*> usage;
   for (const auto& service : reports) {
@@ -135,7 +172,8 @@ FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, Fin
   }
   for (const auto& [id, disk] : map.disks) {
     if (!map.disk_serves(id)) {
-      find_down(map, reports, id, findings);
+      find_down(map, reports, id, now_ms, findings);
+      if (!is_expected_down(map, disk.server.node, now_ms)) down.insert(id);
       continue;
     }
     ++up;
@@ -146,6 +184,7 @@ FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, Fin
     const Filling of_disk = filling_of(*report->second);
     if (of_disk.percent >= limits::fill_percent_warning) filling[id] = of_disk;
   }
+  find_fault_sets_down(map, down, now_ms, findings);
   find_full(filling, findings);
   find_few_objects(map, reports, findings);
   put_counts(json, "disks", up, map.disks.size());

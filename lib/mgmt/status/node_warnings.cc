@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <set>
 
+#include "cluster/map/band_rules.h"
 #include "cluster/map/fault_sets.h"
 #include "cluster/wire/handshake.h"
 #include "mgmt/planning/stop_text.h"
@@ -74,48 +75,55 @@ void add_doubles(const std::vector<member::ServiceReport>& reports, Findings& fi
   }
 }
 
-using Where = std::vector<std::string>;  // the fault set of each disk
-
-// Whether each copy can have one of its own.
-bool has_fault_sets(const map::Map& map, const map::AllocationGroup& group, const Where& where) {
-  const auto row = map.templates.find(group.template_name);
-  if (row == map.templates.end() || !group.warning.empty()) return false;
-  std::set<std::string> sets;
-  for (const std::string* name :
-       {&row->second.place_all, &row->second.place_tail, &row->second.place_head}) {
-    const auto placement = map.placement_groups.find(*name);
-    if (placement == map.placement_groups.end()) continue;
-    for (const DiskId disk : placement->second.disks) sets.insert(where[disk]);
-  }
-  return sets.size() >= group.copies;
+// PLACEMENT says the same. The agreed state has only the text of that warning.
+bool is_placed_crowded(const map::AllocationGroup& group) {
+  return group.warning.find("copies of one object share") != std::string::npos;
 }
 
 void add_crowded_sets(const map::Map& map, Findings& findings) {
-  Where where(limits::disks_max);
+  std::vector<std::string> where(limits::disks_max);  // the fault set of each disk
   for (const auto& [id, disk] : map.disks) where[id] = map::fault_set_of(map, id);
-  std::set<GroupId> judged;
-  for (const auto& [id, group] : map.groups)
-    if (has_fault_sets(map, group, where)) judged.insert(id);
-  const auto is_crowded = [&where](const std::vector<DiskId>& disks) {
-    for (size_t i = 1; i < disks.size(); ++i)
-      for (size_t j = 0; j < i; ++j)
-        if (where[disks[i]] == where[disks[j]]) return true;
-    return false;
+  // A copy that moves within its node is on two disks for a while, beside all other copies.
+  const auto sharing = [&where](const std::vector<DiskId>& disks, size_t copies) {
+    std::set<DiskId> shared;
+    size_t apart = 0;
+    for (auto at = disks.begin(); at != disks.end(); ++at) {
+      const auto other =
+          std::find_if(disks.begin(), at, [&](DiskId disk) { return where[disk] == where[*at]; });
+      if (other == at)
+        ++apart;
+      else
+        shared.insert({*other, *at});
+    }
+    return apart >= copies ? std::set<DiskId>() : shared;
   };
-  uint64_t moving = 0, staying = 0;
+  struct Crowd {
+    uint64_t sets = 0;
+    std::set<DiskId> disks;
+  } moving, staying;
   for (const auto& [id, set] : map.sets) {
-    if (!judged.contains(id.group) || !is_crowded(set.acting)) continue;
-    ++(is_crowded(set.target) ? staying : moving);
+    const auto group = map.groups.find(id.group);
+    if (group == map.groups.end()) continue;
+    std::set<DiskId> disks = sharing(set.acting, group->second.copies);
+    if (disks.empty() || is_placed_crowded(group->second)) continue;
+    const bool stays = !sharing(map::final_target(map, set), group->second.copies).empty();
+    Crowd& crowd = stays ? staying : moving;
+    ++crowd.sets;
+    crowd.disks.merge(disks);
   }
-  constexpr const char* text =
-      "{} disk sets have two copies in one node or fault set, as a drive has moved there: {}";
-  if (moving > 0)
-    findings.warn(
-        FindingCode::copies_crowded,
-        fmt::format(text, moving, "one failure may stop them until the copies have moved"));
-  if (staying > 0)
-    findings.warn(FindingCode::copies_crowded,
-                  fmt::format(text, staying, "'sp-node raise-level' places them again"));
+  const auto say = [&findings](const Crowd& crowd, const char* outlook) {
+    if (crowd.sets == 0) return;
+    findings
+        .warn(FindingCode::copies_crowded,
+              fmt::format("{} disk sets have two copies in one node or fault set, on disks {}: one "
+                          "failure may stop them{}",
+                          crowd.sets, some_numbers(crowd.disks), outlook))
+        .of_disks(crowd.disks);
+  };
+  say(moving, " until the copies have moved");
+  say(staying,
+      ". No disk of another node or fault set can take a copy: move the drive back, or add such a "
+      "disk to the placement group");
 }
 
 // Writes with one copy are as safe as its disk. Of two copies that is a choice, as else every stop

@@ -1,4 +1,4 @@
-// SpStatus: duties that depend on one node, although other nodes could share them.
+// SpStatus: duties that depend on one node.
 #include <fmt/format.h>
 
 #include "cluster/map/node_roles.h"
@@ -12,7 +12,8 @@ constexpr size_t voters_for_one_loss = 3;
 
 }  // namespace
 
-// A voter or a management service that is down has its own finding.
+// A voter or a management service that is down has its own finding. Too few nodes with a role are
+// the choice of an administrator, so that is a note.
 void single_point_warnings(const map::Map& map, Findings& findings) {
   std::vector<NodeId> voters, managers, may_vote, may_manage;
   for (const auto& [id, node] : map.nodes) {
@@ -28,21 +29,30 @@ void single_point_warnings(const map::Map& map, Findings& findings) {
     else if ((roles & map::node_role::mgmt) != 0)
       may_manage.push_back(id);
   }
-  if (voters.size() + may_vote.size() < voters_for_one_loss) return;
+  if (map.nodes.size() == 1) return;
+  const bool has_voters = voters.size() + may_vote.size() >= voters_for_one_loss;
   if (voters.size() < voters_for_one_loss)
     findings
-        .warn(FindingCode::single_point,
-              fmt::format("only {} {} {}, so the loss of one node stops all I/O: run 'sp-node "
-                          "voting NODE yes' until three nodes vote, for example for node {}",
-                          voters.size() == 1 ? "node" : "nodes", some_numbers(voters),
-                          voters.size() == 1 ? "votes" : "vote", may_vote.front()))
+        .add(has_voters ? Severity::warning : Severity::note, FindingCode::single_point,
+             fmt::format("only {} {} {}, so the loss of one node stops all I/O: {}",
+                         voters.size() == 1 ? "node" : "nodes", some_numbers(voters),
+                         voters.size() == 1 ? "votes" : "vote",
+                         has_voters ? fmt::format("run 'sp-node voting NODE yes' until three nodes "
+                                                  "vote, for example for node {}",
+                                                  may_vote.front())
+                                    : "fewer than three nodes may vote"))
         .of_nodes(voters);
-  if (managers.size() == 1 && !may_manage.empty())
+  // Without three voters, a second management service would not survive that loss either.
+  if (managers.size() == 1 && has_voters)
     findings
-        .warn(FindingCode::single_point,
-              fmt::format("only node {} runs sp-mgmt, so after its loss nothing can be attached "
-                          "or healed: start sp-mgmt on another node too, such as node {}",
-                          managers.front(), may_manage.front()))
+        .add(may_manage.empty() ? Severity::note : Severity::warning, FindingCode::single_point,
+             fmt::format("only node {} runs sp-mgmt, so after its loss nothing can be attached "
+                         "or healed: {}",
+                         managers.front(),
+                         may_manage.empty()
+                             ? "no other node has the role mgmt"
+                             : fmt::format("start sp-mgmt on another node too, such as node {}",
+                                           may_manage.front())))
         .of_nodes(managers);
 }
 

@@ -166,7 +166,7 @@ void put_tasks(Json& json, const map::Map& map, const Reports& reports) {
   json.end_array();
 }
 
-void put_findings(Json& json, const map::Map& map, const Findings& findings) {
+void put_findings(Json& json, const map::Map& map, const Findings& findings, size_t shown_max) {
   Severity worst = Severity::note;
   json.key("warnings").begin_array();
   size_t shown = 0;
@@ -174,8 +174,9 @@ void put_findings(Json& json, const map::Map& map, const Findings& findings) {
     for (const Finding& finding : findings.all()) {
       if (finding.severity != severity) continue;
       worst = std::max(worst, severity);
-      if (++shown > warnings_shown_max) continue;
+      if (++shown > shown_max) continue;
       json.begin_object().put("severity", severity_text(severity)).put("text", finding.text);
+      if (finding.is_urgent) json.put_boolean("urgent", true);
       std::set<NodeId> nodes = finding.nodes;
       for (const DiskId disk : finding.disks)
         if (map.disks.contains(disk)) nodes.insert(map.disks.at(disk).server.node);
@@ -208,7 +209,7 @@ Findings put_parts(Json& json, Context& context, const Result<Reports>& reports)
   put_nodes(json, map, now_ms, findings);
   put_services(json, map, now_ms, findings);
   put_targets(json, map, known, now_ms, findings);
-  const FullDisks full = put_disks(json, map, known, findings);
+  const FullDisks full = put_disks(json, map, known, now_ms, findings);
   const DriveStates drives(map, known);
   drives.put_summary(json);
   put_sets(json, map, known, now_ms, findings);
@@ -261,7 +262,7 @@ Reply report_status(Context& context, bool figures) {
   const Findings findings =
       with_acknowledged(put_parts(json.begin_object(), context, reports),
                         pairs_of(context.map(), acknowledged_bucket), context.time_ms());
-  put_findings(json, context.map(), findings);
+  put_findings(json, context.map(), findings, figures ? SIZE_MAX : warnings_shown_max);
   if (figures) {
     put_figures(json, context, known_reports(reports), findings);
     NetworkMatrix(context.map(), known_reports(reports)).put_figures(json);

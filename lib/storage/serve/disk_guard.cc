@@ -53,8 +53,12 @@ void DiskGuard::tick() {
   const map::Map& map = context_.map();
   if (map.index == 0 || map.cluster.feature_level < map::level_of_care) return;
   if (now >= window_ends_) windows_over();
-  for (const auto& [id, disk] : context_.disks)
-    if (!disk->failed && disk->counts && context_.holds(id)) watch_in_use(*disk);
+  for (const auto& [id, disk] : context_.disks) {
+    if (!disk->failed && disk->counts && context_.holds(id))
+      watch_in_use(*disk);
+    else if (const auto watch = watches_.find(id); watch != watches_.end())
+      watch->second.verdict = {};
+  }
   std::vector<DiskId> out;  // opening one anew changes the list of disks
   for (const auto& [id, care] : map.disk_care) {
     const auto row = map.disks.find(id);
@@ -137,22 +141,35 @@ io::Duration DiskGuard::latency(const LocalDisk& disk) const {
   return std::max(seen, silent_for(disk));
 }
 
+wire::DiskVerdict DiskGuard::verdict(DiskId disk) const {
+  const auto watch = watches_.find(disk);
+  return watch == watches_.end() ? wire::DiskVerdict() : watch->second.verdict;
+}
+
+std::string DiskGuard::slow_text(const LocalDisk& disk) const {
+  return "it is slow: nearly all of its requests take " +
+         text(watches_.at(disk.id).judge.latency()) + ", and should take less than " +
+         text(limits_of(disk).latency);
+}
+
 void DiskGuard::watch_in_use(LocalDisk& disk) {
-  const DiskLimits limits = limits_of(disk);
-  if (const io::Duration silent = silent_for(disk); silent >= limits.silence)
-    return take_out(disk, "it has answered nothing for " + text(silent));
-  if (watches_[disk.id].unread >= unread_max)
-    return take_out(disk, "it fails reads wherever it is asked");
-  const DiskJudge& judge = watches_[disk.id].judge;
-  if (judge.is_slow())
-    take_out(disk,
-             "it is slow: nearly all of its requests take " + text(judge.latency()) +
-                 ", and should take less than " + text(limits.latency),
-             true);
+  Watch& watch = watches_[disk.id];
+  if (const io::Duration silent = silent_for(disk); silent >= limits_of(disk).silence)
+    take_out(disk, "it has answered nothing for " + text(silent));
+  else if (watch.unread >= unread_max)
+    take_out(disk, "it fails reads wherever it is asked");
+  else if (watch.judge.is_slow())
+    take_out(disk, slow_text(disk), true);
+  else if (watch.judge.is_over_limits())
+    watch.verdict = {slow_text(disk),
+                     "the other disks of its server are slow too, so check their controller"};
+  else
+    watch.verdict = {};
 }
 
 void DiskGuard::take_out(LocalDisk& disk, const std::string& why, bool is_only_slow) {
   Watch& watch = watches_[disk.id];
+  watch.verdict.fault = why;
   if (watch.commanding || context_.now() < watch.command_at) return;
   watch.commanding = true;
   map::TakeDiskOut command;
@@ -178,6 +195,7 @@ void DiskGuard::take_out(LocalDisk& disk, const std::string& why, bool is_only_s
           watch.unread = 0;
           return;
         }
+        watch.verdict.why_kept = result.error().message();
         if (result.error().code() != Code::refused) return;
         SP_PROBE(serve_disk_is_needed);
         context_.host.log.warning("a disk works badly and stays in use",

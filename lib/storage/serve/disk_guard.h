@@ -3,11 +3,11 @@
 //
 // A disk that works is judged by what is asked of it anyway (serve/disk_judge.h), and by a page
 // that is read now and then, so that one with nothing to do is noticed as well. The cluster refuses
-// to do without a disk that a set needs to take writes: it goes on, and is asked about again. One
-// that is out is tested while nobody waits for it: pages all over the device are read, and the copy
-// of the agreed state is written. A store that has failed is opened anew before. Who fails the test
-// again and again is retired; so is who is taken out again and again (state/apply_care.cc). A set
-// that cannot take writes without it has it tested at once.
+// to do without a disk that a set needs to take writes: it goes on, is reported, and is asked about
+// again. One that is out is tested while nobody waits for it: pages all over the device are read,
+// and the copy of the agreed state is written. A store that has failed is opened anew before. Who
+// fails the test again and again is retired; so is who is taken out again and again
+// (state/apply_care.cc). A set that cannot take writes without it has it tested at once.
 //
 // It also ends the suspensions of its own disks (map/suspension.h).
 //
@@ -35,6 +35,7 @@ class DiskGuard {
   void tick();  // each limits::server_tick
   // What nearly all of its requests took lately, or what the oldest one waits for by now.
   io::Duration latency(const LocalDisk& disk) const;
+  wire::DiskVerdict verdict(DiskId disk) const;  // empty for a disk that works well, or is out
 
  private:
   struct Watch {
@@ -45,6 +46,7 @@ class DiskGuard {
     uint32_t unread = 0;      // such pages in a row that it has refused
     bool commanding = false;  // the cluster
     io::Instant command_at;
+    wire::DiskVerdict verdict;
     // while it is out
     bool testing = false, seen_out = false;
     io::Instant test_at;
@@ -59,6 +61,7 @@ class DiskGuard {
   void watch_in_use(LocalDisk& disk);
   void ask(LocalDisk& disk);
   void take_out(LocalDisk& disk, const std::string& why, bool is_only_slow = false);
+  std::string slow_text(const LocalDisk& disk) const;
   void care_for(const map::DiskCare& care);
   void follow_suspension(const map::DiskCare& care);
   bool is_missed(DiskId disk) const;

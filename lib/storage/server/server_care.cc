@@ -88,6 +88,7 @@ void ServerImpl::report_care(member::Report& report) const {
     wire::DiskNews news;
     news.disk = id;
     news.latency_us = us(guard_.latency(*disk));
+    news.verdict = guard_.verdict(id);
     news.errors = notes.errors;
     news.blocks_repaired = notes.blocks_repaired;
     news.blocks_lost = notes.blocks_lost;

@@ -9,8 +9,7 @@
 namespace sp::check {
 
 struct Hardware {
-  api::Value status, nodes, services, disks;  // SpStatus, SpNodesList, ServicesList, DisksList
-  api::Value drains;                          // SpDisksDraining
+  api::Value status, nodes, services, disks;  // SpFigures, SpNodesList, ServicesList, DisksList
 };
 
 Verdict judge_cluster(const Hardware& hardware);  // without a quorum `status` alone is read

@@ -34,27 +34,22 @@ bool is_silence(const Error& error) {
 // What is wrong with the whole is told once, by `cluster`: the state of its parts is unknown.
 Result<Verdict> ask_cluster(cli::Remote& remote, const Values& v) {
   Hardware hardware;
-  SP_TRY(hardware.status, remote.get("SpStatus"));
+  const bool is_of_care = v.verb == "care" || v.verb == "sites";
+  SP_TRY(hardware.status, remote.get(is_of_care ? "SpStatus" : "SpFigures"));  // with all findings
   if (!has_quorum(hardware.status))
     return v.verb == "cluster"
                ? judge_cluster(hardware)
                : verdict_of(Level::unknown, "NO-QUORUM", "the cluster has no quorum");
-  if (v.verb == "care" || v.verb == "sites") {
+  if (is_of_care) {
     SP_TRY(const CareFacts facts, look_at_care(remote));
     return v.verb == "care" ? judge_care(facts) : judge_sites(facts);
   }
   if (v.verb == "cluster" && hardware.status["cluster"]["activeMgmt"].integer_or_zero() == 0)
     return judge_cluster(hardware);
   SP_TRY(hardware.nodes, remote.get("SpNodesList"));
+  if (v.verb == "cluster") return judge_cluster(hardware);
   SP_TRY(hardware.services, remote.get("ServicesList"));
   SP_TRY(hardware.disks, remote.get("DisksList"));
-  const auto is_drained = [](const auto& disk) {
-    return disk.second["softEject"].text_or_empty() == "on";
-  };
-  if (std::ranges::any_of(hardware.disks.members(), is_drained)) {
-    SP_TRY(hardware.drains, remote.get("SpDisksDraining"));
-  }
-  if (v.verb == "cluster") return judge_cluster(hardware);
   const uint64_t number = number_in(v.number).value_or(0);
   return v.verb == "node" ? judge_node(hardware, number) : judge_disk(hardware, number);
 }

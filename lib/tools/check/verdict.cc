@@ -94,6 +94,7 @@ Level Verdict::level() const {
 
 std::string Verdict::summary() const {
   if (level() == Level::ok) return one_line(well, summary_bytes_max);
+  if (!unwell.empty()) return one_line(unwell, summary_bytes_max);
   const auto more =
       std::ranges::count_if(items, [](const Item& item) { return item.level != Level::ok; }) - 1;
   return one_line(std::ranges::max_element(items, {}, &Item::level)->text, summary_bytes_max) +

@@ -29,7 +29,8 @@ struct Figure {
 };
 
 struct Verdict {
-  std::string well;  // the summary when nothing is wrong
+  std::string well;    // the summary when nothing is wrong
+  std::string unwell;  // the summary otherwise; empty: the worst item
   std::vector<Item> items;
   std::vector<Figure> figures;
 

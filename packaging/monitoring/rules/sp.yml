@@ -225,7 +225,7 @@ groups:
           summary: 'nodes, servers or disks are down in {{ $value | printf "%.0f" }} fault sets'
           when: 'Disks are out of service in two or more fault sets (failure domains, such as racks). Disks on nodes in maintenance are not counted.'
           fix: 'sp-status'
-          see: 'NODE-DOWN DISK-DOWN'
+          see: 'FAULT-SETS-DOWN NODE-DOWN DISK-DOWN'
       - alert: BandsWithoutSpare
         expr: |
           max by (cluster) (last_over_time(sp_bands{state="no_spare"}[30s])) > 0

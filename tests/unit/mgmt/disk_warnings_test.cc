@@ -39,9 +39,12 @@ TEST_CASE("a slow disk that is needed, and one that has to be mended often, are 
   Bench bench;
   wire::DiskNews& news = report_of(bench).report.news.disks[0];
   CHECK_EQ(text_of(bench, "DISK-ERRORS"), "");
-  news.latency_us = 3'000'000;
-  CHECK(text_of(bench, "DISK-ERRORS").find("disk 201 on node 2 is slow") == 0);
-  news.latency_us = 0;
+  news.latency_us = 3'000'000;  // a long queue is load
+  CHECK_EQ(text_of(bench, "DISK-ERRORS"), "");
+  news.verdict = {"it is slow", "it is needed"};
+  CHECK_EQ(text_of(bench, "DISK-ERRORS"),
+           "disk 201 on node 2 works badly: it is slow. It stays in use: it is needed\n");
+  news.verdict = {};
   news.blocks_repaired = 250;
   CHECK(text_of(bench, "DISK-ERRORS").find("250 blocks were damaged") != std::string::npos);
 }

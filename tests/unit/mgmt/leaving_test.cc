@@ -86,7 +86,7 @@ TEST_CASE("the status has a note while any point but the encryption of disks is 
   CHECK(note().is_null());
 }
 
-TEST_CASE("two votes among three nodes are a warning, unless the third may not vote") {
+TEST_CASE("two votes among three nodes are a warning, or a note if the third may not vote") {
   Bench bench;
   map::Map& map = bench.member.row;
   for (const NodeId node : {1, 2}) map.services[{ServiceKind::mgmt, node, 1}].up = true;
@@ -97,7 +97,7 @@ TEST_CASE("two votes among three nodes are a warning, unless the third may not v
   map.nodes.at(3).voting = false;
   CHECK(to_json(warning()["nodes"]) == "[1,2]");
   map.node_keys[3].roles = 0;
-  CHECK(warning().is_null());
+  CHECK(warning()["severity"].text_or_empty() == "note");
   map.node_keys.clear();
   map.nodes.at(3).voting = true;
   map.services.erase({ServiceKind::mgmt, 2, 1});

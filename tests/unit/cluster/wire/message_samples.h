@@ -68,6 +68,7 @@ inline ServerNews news() {
   ServerNews news;
   news.strangers.push_back({StrangerKind::twice, 1, 2, "device", "why"});
   news.disks.push_back({1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, true});
+  news.disks[0].verdict = {"slow", "needed"};
   news.lost.push_back({1, 2, 3});
   news.target.session_count = 13;
   news.target.sessions.push_back(

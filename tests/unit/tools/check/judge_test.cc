@@ -13,14 +13,18 @@ using namespace sp::check;
 
 namespace {
 
-Verdict of_disk(const std::string& members, const std::string& warnings = "") {
+// Disk 10 is on node 1. `counted`: the findings that the service has.
+Hardware with_findings(const std::string& warnings, int counted = 1) {
   Hardware hardware;
-  hardware.status = api::parse_json(R"({"warnings":[)" + warnings + "]}").value();
-  hardware.disks = api::parse_json(R"({"10":{"id":10,"generationLeft":-1,"entriesCount":1000,)"
-                                   R"("objectsCount":1000,)" +
-                                   members + "}}")
-                       .value();
-  return judge_disk(hardware, 10);
+  hardware.status =
+      api::parse_json(
+          fmt::format(R"({{"warnings":[{}],"figures":{{"findings":[{{"count":{}}}]}}}})", warnings,
+                      counted))
+          .value();
+  hardware.nodes = api::parse_json(R"({"1":{"id":1,"status":"up"}})").value();
+  hardware.services = api::parse_json(R"({"servers":{"1":{"nodeId":1}}})").value();
+  hardware.disks = api::parse_json(R"({"10":{"id":10,"serverId":1,"generationLeft":-1}})").value();
+  return hardware;
 }
 
 CareFacts at_noon() {
@@ -31,48 +35,26 @@ CareFacts at_noon() {
 
 }  // namespace
 
-TEST_CASE("a disk is nearly full at 85 % and full at 95 %, of space or of objects") {
-  for (const std::string what : {R"("entriesAllocated":)", R"("objectsAllocated":)"}) {
-    CHECK(of_disk(what + "849").exit_code() == 0);
-    CHECK(of_disk(what + "850").exit_code() == 1);
-    CHECK(of_disk(what + "949").exit_code() == 1);
-    CHECK(of_disk(what + "950").exit_code() == 2);
+TEST_CASE("a disk and its node have each finding that lists them, whatever its code") {
+  for (const auto& row :
+       {std::pair{R"("severity":"note","code":"JOURNAL")", "OK"},
+        {R"("severity":"warning","code":"STATE-COPY")", "WARNING STATE-COPY"},
+        {R"("severity":"warning","code":"NEW","urgent":true)", "CRITICAL NEW"},
+        {R"("severity":"critical","code":"DISK-FULL")", "CRITICAL DISK-FULL"},
+        {R"("severity":"critical","code":"SETS-DOWN")", "CRITICAL [SC] SETS-DOWN"}}) {
+    const Hardware hardware =
+        with_findings(fmt::format(R"({{{},"nodes":[2,1],"disks":[20,10]}})", row.first));
+    CHECK(judge_disk(hardware, 10).kind() == row.second);
+    CHECK(judge_node(hardware, 1).kind() == row.second);
   }
 }
 
-TEST_CASE("a finding about disk 101 is none about disk 10") {
-  const std::string finding = R"({"severity":"warning","code":"DISK-ERRORS","text":")";
-  CHECK(of_disk(R"("x":0)", finding + R"(disk 101 is slow"})").exit_code() == 0);
-  CHECK(of_disk(R"("x":0)", finding + R"(disk 10 is slow"})").exit_code() == 1);
-}
-
-TEST_CASE("a disk on a drive that is not well is a warning") {
-  CHECK(of_disk(R"("drive":{"health":"unknown"})").exit_code() == 0);
-  for (const std::string health : {"failing", "worn", "hot"})
-    CHECK(of_disk(R"("drive":{"health":")" + health + R"("})").exit_code() == 1);
-}
-
-TEST_CASE("a disk that is down is no matter only once its drain has left nothing to do") {
-  Hardware hardware;
-  hardware.disks =
-      api::parse_json(R"({"10":{"id":10,"generationLeft":5,"softEject":"on"}})").value();
-  for (const auto& [drain, code] : {std::pair{R"("empty":false)", 1},
-                                    {R"("empty":true,"healed":true,"rebuilding":true)", 1},
-                                    {R"("empty":true,"healed":true)", 0},
-                                    {R"("empty":true,"rebuilding":true)", 0}}) {
-    hardware.drains = api::parse_json(fmt::format(R"([{{"id":10,{}}}])", drain)).value();
-    CHECK(judge_disk(hardware, 10).exit_code() == code);
-  }
-}
-
-TEST_CASE("a node has a warning for a drive that no finding names") {
-  Hardware hardware;
-  hardware.nodes = api::parse_json(R"({"1":{"id":1,"status":"up"}})").value();
-  hardware.services = api::parse_json(R"({"servers":{"1":{"nodeId":1}}})").value();
-  hardware.disks = api::parse_json(R"({"10":{"id":10,"serverId":1,"generationLeft":-1,)"
-                                   R"("drive":{"health":"failing","serial":"S6"}}})")
-                       .value();
-  CHECK(judge_node(hardware, 1).kind() == "WARNING DRIVE-FAILING");
+TEST_CASE("a finding about another disk is none, unless findings are missing from the list") {
+  const std::string other =
+      R"({"severity":"warning","code":"DISK-ERRORS","text":"disk 10","nodes":[11],"disks":[101]})";
+  CHECK(judge_disk(with_findings(other), 10).exit_code() == 0);
+  CHECK(judge_node(with_findings(other), 1).exit_code() == 0);
+  CHECK(judge_disk(with_findings(other, 2), 10).exit_code() == exit_unknown);
 }
 
 TEST_CASE("a site is late beyond its objective, and critical beyond four of them") {
