@@ -1,6 +1,7 @@
 # awk -v out=FOLDER -v epoch=SECONDS -f cases.awk RULES cases.txt, RULES as rules.awk prints them. Makes
 #   N.yml     batch N for promtool
-#   samples   all series for VictoriaMetrics, batch N from epoch + N * 2 days on
+#   samples   all series for VictoriaMetrics, batch N from epoch + N * 2 days on. There each case runs three times:
+#             twice in a row, and again after a silence of all its series. In the second run an alarm may still fire from the first.
 #   batches   N, step, first and last second there
 #   checks    second there, alarm, how many fire (0 or 1), labels that they have, the case
 function seconds(text) { return (text + 0) * (text ~ /h$/ ? 3600 : text ~ /m$/ ? 60 : 1) }
@@ -14,29 +15,35 @@ function expect(selector, time, count) {
   tests = tests sprintf("  - expr: 'count(ALERTS{alertstate=\"firing\",%s}) or vector(0) # %s'\n    eval_time: %ds\n    exp_samples: [{labels: '{}', value: %d}]\n",
     selector, title, time, count)
 }
+function check(time, name, fires, labels,  run) {
+  for (run = 1; run <= 3; run++)
+    if (run != 2 || (fires && !once)) printf "%d\t%s\t%d\t%s\t%s, run %d\n", begins[run] + time, name, fires, labels, title, run >(out "/checks")
+}
 NR == FNR { split($0, field, "\t"); texts[field[2]] = field[6] field[8]; next }
 /^(#|$)/ { next }
 $1 == "batch" {
   end_batch()
   step = seconds($2); last = seconds($3); start = epoch + ++batch * 172800
-  printf "%d %d %d %d\n", batch, step, start, start + last >(out "/batches")
+  begins[1] = start; begins[2] = start + last + step; begins[3] = start + 3 * (last + step)
+  printf "%d %d %d %d\n", batch, step, start, begins[3] + last >(out "/batches")
   next
 }
-$1 == "case" { title = substr($0, 6); gsub(/'/, "", title); cluster = "cluster=\"c" FNR "\""; next }
+$1 == "case" { title = substr($0, 6); gsub(/'/, "", title); cluster = "cluster=\"c" FNR "\""; once = 0; next }
+$1 == "once" { once = 1; next }
 $1 == "at" {
   fires = $3 != "not"; name = $(4 - fires); time = seconds($2)
   if (!(name in texts) || time > last || time % step) refuse("no such alarm, or no such moment")
   own = name ~ /^(NoSeries|Watchdog)$/ ? "" : cluster
   selector = "alertname=\"" name "\"" (own == "" ? "" : "," own)
   expect(selector, time, fires)
-  printf "%d\t%s\t%d\t%s\t%s\n", start + time, name, fires, own, title >(out "/checks")
+  check(time, name, fires, own)
   if (!fires) next
   # That one has the labels of the line, and those that its texts show.
   for (i = 4; i <= NF; i++) { selector = selector "," $i; own = own " " $i }
   for (rest = texts[name]; match(rest, /labels\.[a-z_]+/); rest = substr(rest, RSTART + RLENGTH))
     selector = selector "," substr(rest, RSTART + 7, RLENGTH - 7) "!=\"\""
   expect(selector, time, 1)
-  printf "%d\t%s\t1\t%s\t%s\n", start + time, name, own, title >(out "/checks")
+  check(time, name, 1, own)
   next
 }
 {
@@ -49,7 +56,8 @@ $1 == "at" {
     for (n = 0; n < times; n++) {
       value = part[1] + n * part[2]
       values = values " " (part[1] == "_" ? "_" : sprintf("%.12g", value))
-      if (part[1] != "_") printf "%s %.12g %d000\n", series, value + ($1 ~ /timestamp/ && value ? start : 0), start + at * step >(out "/samples")
+      for (r = 1; r <= 3 && part[1] != "_"; r++)
+        printf "%s %.12g %d000\n", series, value + ($1 ~ /timestamp/ && value ? begins[r] : 0), begins[r] + at * step >(out "/samples")
       at++
     }
   }

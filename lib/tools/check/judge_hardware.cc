@@ -39,7 +39,7 @@ Verdict findings_about(const api::Value& status, const char* list, uint64_t id) 
   for (const api::Value& kind : status["figures"]["findings"].elements())
     count += kind["count"].integer_or_zero();
   if (count > std::ssize(status["warnings"].elements()))
-    verdict.add(Level::unknown, "UPGRADE",
+    verdict.add(Level::unknown, "setup",
                 fmt::format("sp-mgmt lists only some of its {} findings: upgrade it", count));
   return verdict;
 }

@@ -232,11 +232,15 @@ TEST_CASE("after the hand-over, a volume waits for its destination and cannot be
   rig.pass(8s);
   REQUIRE((cancelled && !cancelled->ok()));
   CHECK_EQ(rig.get(2, "MultiCluster/Volume/disk").error, "clusterUnreachable");
-  CHECK_NE(api::to_json(rig.ok(rig.get(0, "SpStatus"))).find("MOVE-WAITS"), std::string::npos);
+  const auto move_waits = [&rig] {
+    return api::to_json(rig.ok(rig.get(0, "SpStatus"))).find("MOVE-WAITS") != std::string::npos;
+  };
+  CHECK(move_waits());
 
   SUBCASE("it comes back") {
     rig.start_member(1);
     rig.until_moved(disk.id, 1);
+    CHECK_FALSE(move_waits());
     rig.goes_on(disk);
     rig.verify(disk);
   }

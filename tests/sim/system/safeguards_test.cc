@@ -34,6 +34,9 @@ TEST_CASE("a volume that a cloud acquires stays and serves, until the safeguards
   CHECK(status_says(rig, "the move of 'shop' to 'm1' is allowed"));
   CHECK_EQ(rig.map(0).buckets.at("sp-safeguards").pairs.size(), 2);
   rig.verify(disk);
+  for (Cluster::Node& node : rig.member(0).nodes) rig.member(0).set_clock(node, 25 * 3'600'000);
+  rig.pass(5s);
+  CHECK(!status_says(rig, "SAFEGUARD"));
 }
 
 TEST_CASE("a low feature level allows fewer copies, but only the setting allows clear text") {

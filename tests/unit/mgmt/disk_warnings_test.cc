@@ -138,11 +138,20 @@ TEST_CASE("a state directory is named before it is full") {
   Bench bench;
   member::ServiceReport& report = report_of(bench);
   report.service.kind = ServiceKind::beacon;
+  report.node.state_dir = {900 << 20, uint64_t{20} << 30};
+  CHECK(text_of(bench, "STATE-DIR-FULL").find("has 900 MiB of free space") != std::string::npos);
   for (const wire::FileSystemSpace enough :
        {wire::FileSystemSpace{}, {30 << 20, 200 << 20}, {1 << 30, uint64_t{1} << 40}}) {
     report.node.state_dir = enough;
     CHECK_EQ(text_of(bench, "STATE-DIR-FULL"), "");
   }
-  report.node.state_dir = {900 << 20, uint64_t{20} << 30};
-  CHECK(text_of(bench, "STATE-DIR-FULL").find("has 900 MiB of free space") != std::string::npos);
+}
+
+TEST_CASE("a server without io_uring is named until it has it") {
+  Bench bench;
+  wire::ReactorNews& reactor = report_of(bench).report.news.reactor;
+  reactor.why_epoll = "it is forbidden";
+  CHECK(text_of(bench, "NO-IO-URING").starts_with("server 1 on node 2 uses epoll"));
+  reactor.why_epoll.clear();
+  CHECK_EQ(text_of(bench, "NO-IO-URING"), "");
 }

@@ -243,9 +243,10 @@ TEST_CASE("a move to another template that lacks space is a finding at once") {
   DriverBench bench;
   bench.data("POST", "VolumeUpdate/beta", R"({"template":"t2"})");
   MoveStatus& status = bench.api->core().shared<MoveProgress>().moves[bench.member.named("beta")];
-  CHECK_FALSE(mentions(bench.call("GET", "SpStatus"), "MOVE-STALLED"));
   status.lacks_space = true;
   CHECK(mentions(bench.call("GET", "SpStatus"), "beta to template 't2' waits for free space"));
+  status.lacks_space = false;
+  CHECK_FALSE(mentions(bench.call("GET", "SpStatus"), "MOVE-STALLED"));
 }
 
 TEST_CASE("the deletion of what a rebase needs is refused before it detaches") {

@@ -60,6 +60,9 @@ TEST_CASE("a drive with the disks of two servers counts once, and has one findin
   CHECK_EQ(drive_below(bench, "201"),
            R"({"way":"kernel","serial":"A","health":"worn","wearPercent":91,"celsius":40})");
   CHECK_EQ(drive_below(bench, "300"), unknown_drive);
+  bench.member.report_list.clear();
+  report_drive(bench, a_drive("NEW", {200}));
+  CHECK_EQ(drive_findings(bench), "");
 }
 
 TEST_CASE("health that is old, or comes from another server than the disk's, is unknown") {
@@ -119,6 +122,8 @@ TEST_CASE("a drive with the kernel is reported after sp-drive has forgotten the 
   bench.member.row.disks.at(200).device = "nvme:K";
   report_drive(bench, a_drive("K", {200}));
   CHECK(drive_findings(bench).starts_with("note DRIVE-BY-KERNEL the kernel drives K on node 2"));
+  bench.member.report_list[0].report.news.drives.all[0].way = wire::DriveWay::direct;
+  CHECK_EQ(drive_findings(bench), "");
 }
 
 TEST_CASE("of many hot drives some are named, and a failing one comes first") {
@@ -139,4 +144,5 @@ TEST_CASE("of many hot drives some are named, and a failing one comes first") {
       findings.ends_with("is hot: 80 C\nwarning DRIVE-HOT 6 drives in all are hot: run "
                          "sp-drive list on the nodes\n"));
   CHECK_EQ(std::ranges::count(findings, '\n'), 7);
+  CHECK_EQ(to_json(bench.data("GET", "SpStatus")["warnings"].elements().back()["disks"]), "[301]");
 }

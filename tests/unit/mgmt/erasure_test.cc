@@ -138,6 +138,7 @@ TEST_CASE("bands say what they lack, and how many more losses they stand") {
   CHECK(bench.data("GET", "VolumeRelocatorStatus")["volumesToRelocate"].integer_or_zero() > 0);
   map.disks.at(400).up = false;
   CHECK(bench.finds("(band 1) lacks 2 columns, and stands no more loss; disk 400 is offline"));
+  CHECK(bench.finds(R"("urgent":true)"));
   map.bands.at({1, 1}).columns[3] = 0;
   CHECK(bench.finds("(band 1) has fewer than 2 columns"));
   CHECK(bench.finds("BANDS-DOWN"));
@@ -158,6 +159,9 @@ TEST_CASE("crowded bands and bad stripes are found, and planned work is not") {
   bench.columns(3).stripes_wrong = 1;
   CHECK(bench.finds(R"(at least 2 stripes than can be computed","code":"STRIPES-LOST")"));
   CHECK(bench.finds("STRIPES-WRONG"));
+  bench.columns(1).stripes_lost = bench.columns(2).stripes_lost = 0;
+  bench.columns(3).stripes_wrong = 0;
+  CHECK_FALSE(bench.finds("STRIPES-"));
 }
 
 TEST_CASE("a disk that holds nothing but a column may not be pulled") {

@@ -172,7 +172,6 @@ TEST_CASE("disks without a copy of the agreed state are warned of, also when mos
     bench.member.report_list = {report, report_of(ServiceKind::server, 2)};
     return look(bench);
   };
-  CHECK(keep(90'000, 90'001).lines.empty());
   CHECK(keep(0, 90'001).count("warning STATE-COPY disk 100 keeps no copy of the agreed state") ==
         1);
   const uint64_t index = std::exchange(bench.member.row.index, 200'000);
@@ -184,6 +183,38 @@ TEST_CASE("disks without a copy of the agreed state are warned of, also when mos
   for (auto& disk : other.report.news.disks) disk.state_index = 90'001;
   bench.member.report_list.push_back(other);
   CHECK_MESSAGE(look(bench).count("warning STATE-COPY") == 1, look(bench).all());
+  CHECK(keep(90'000, 90'001).lines.empty());
+}
+
+TEST_CASE("disks of two fault sets are urgent, unless they hold nothing or are expected down") {
+  Bench bench;
+  map::Map& map = bench.member.row;
+  for (auto& [id, node] : map.nodes) node.fault_set.clear();
+  const auto is_urgent = [&] {
+    return bench.call("GET", "SpStatus").body.find(R"("urgent":true)") != std::string::npos;
+  };
+  for (const DiskId disk : {300, 301}) map.disks.at(disk).up = false;
+  map.disks[202] = {.id = 202, .server = map.disks.at(200).server};
+  CHECK_FALSE(is_urgent());
+  map.disks.at(200).up = false;
+  CHECK(look(bench).count("warning FAULT-SETS-DOWN 2 fault sets lack disks") == 1);
+  CHECK(is_urgent());
+  const int64_t now_ms = bench.member.time().now_ms;
+  map.maintenance[2] = {2, "", now_ms, now_ms + 60'000};
+  CHECK_FALSE(is_urgent());
+  CHECK(look(bench).count("note DISK-DOWN disk 200") == 1);
+  map.disk_care[202] = {202, map::Drain::on};
+  map.maintenance.clear();
+  CHECK(look(bench).count("warning DISK-DOWN disk 200") == 1);
+  CHECK(look(bench).count("note DISK-DOWN disk 202") == 1);
+}
+
+TEST_CASE("SpFigures lists the findings that SpStatus leaves out") {
+  Bench bench;
+  for (DiskId id = 1000; id < 1300; ++id)
+    bench.member.row.disks[id] = {.id = id, .server = {ServiceKind::server, 1, 1}};
+  CHECK(look(bench).lines.size() == 200);
+  CHECK(bench.data("GET", "SpFigures")["warnings"].elements().size() >= 300);
 }
 
 TEST_CASE("without a quorum the status says what the beacon knows of the others") {

@@ -115,6 +115,8 @@ TEST_CASE("a node that could not start again may not be stopped") {
   CHECK(to_json(finding_of(bench.data("GET", "SpStatus"), "CANNOT-START")["nodes"]) == "[2]");
   CHECK(!bench.data("GET", "SpNodeCheckStop/2")["mayStop"].boolean_or_false());
   CHECK(bench.data("GET", "SpNodeCheckStop/1")["mayStop"].boolean_or_false());
+  bench.member.report_list[0].node.start_problem = {};
+  CHECK(finding_of(bench.data("GET", "SpStatus"), "CANNOT-START").is_null());
 }
 
 TEST_CASE("a server is forgotten only when it is down and has no disk") {

@@ -391,6 +391,8 @@ TEST_CASE("a member that hangs holds few requests, for five seconds, and harms n
   hangs = false;
   bench.pass(3s);
   CHECK(bench.outcome(bench.first, "GET RemoteCommand/c/VolumesList") == "ok");
+  const std::string later = to_json(bench.done(bench.first, "GET SpStatus"));
+  CHECK(later.find("MEMBER-UNREACHABLE") == std::string::npos);
 }
 
 TEST_CASE("news and the repeated question to a registrar are periodic, and calls are not") {

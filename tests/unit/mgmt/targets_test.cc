@@ -286,6 +286,9 @@ TEST_CASE("sp-status tells how the services of a group go, one after the other")
   bench.report();
   CHECK(found() == "2 of 2, warning TARGET-TROUBLE");
   CHECK(mentions(bench.call("GET", "SpStatus"), "nvmf 2.1: cannot listen"));
+  bench.news[map::target_client(map::Protocol::nvmf, 2)].troubles.clear();
+  bench.report();
+  CHECK(found() == "2 of 2");
   bench.stop(map::Protocol::iscsi, 1);  // it has no portal, and is missed by nobody
   bench.stop(map::Protocol::nvmf, 2);
   CHECK(found() == "1 of 2, warning SERVICE-DOWN, warning TARGET-ALONE");

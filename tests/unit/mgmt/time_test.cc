@@ -83,4 +83,9 @@ TEST_CASE("status tells of copies that a moved drive has brought together, until
   CHECK(warnings(bench).find("two copies") == std::string::npos);
   bench.member.row.disks.at(300).server.node = 2;
   CHECK(warnings(bench).find("4 disk sets have two copies in one node") != std::string::npos);
+  bench.member.row.disks.at(301).server.node = 2;  // no other node can take a copy
+  CHECK(warnings(bench).find("on disks 200, 201, 300") != std::string::npos);
+  for (const DiskId disk : {300, 301}) bench.member.row.disks.at(disk).server.node = 3;
+  bench.member.row.sets.begin()->second.acting.push_back(301);  // a copy moves within its node
+  CHECK(warnings(bench).find("two copies") == std::string::npos);
 }

@@ -69,4 +69,9 @@ TEST_CASE("where all disks of a class are slow the machine is, and nobody is tak
   CHECK_FALSE(slow_after(9, slow, {other, other, well}));
   CHECK(slow_after(9, slow, {other, well, well}));
   CHECK(slow_after(9, slow, {DiskWindow{}}));  // the other one had nothing to do
+  DiskJudge judge;
+  for (uint32_t i = 0; i < DiskJudge::slow_windows; ++i) judge.look(slow, {other}, bounds);
+  CHECK(judge.is_over_limits());
+  judge.look(window(milliseconds(900), milliseconds(2)), {other}, bounds);  // load
+  CHECK_FALSE(judge.is_over_limits());
 }
