@@ -17,6 +17,7 @@
 #include "sim/actor/split_admin.h"
 #include "sim/check/healing_check.h"
 #include "sim/check/liveness.h"
+#include "sim/check/status_check.h"
 #include "sim/check/stripe_watch.h"
 #include "sim/check/stripes.h"
 #include "sim/cluster/cluster.h"
@@ -44,6 +45,7 @@ constexpr auto heal_limit = seconds(60);
 constexpr auto networks_alone_for = seconds(3);
 constexpr auto room_made_after = seconds(15);
 constexpr auto idle_limit = seconds(30);
+constexpr auto status_limit = seconds(120);  // some findings stay for a minute after their cause
 constexpr auto noted_lazily_within = seconds(2);  // by stores, such as decisions: on the media then
 constexpr int64_t rebuild_suddenly = 2, rebuild_partly = 3;  // the knob
 
@@ -390,6 +392,7 @@ class Run {
     cluster_.note("all is at rest");
     if (auto leak = cluster_.leaks() + targets_.leaks(); !leak.empty()) return "leak: " + leak;
     if (const auto wrong = cluster_.history.check()) return "linearizability: " + *wrong;
+    if (auto wrong = status_at_rest(); !wrong.empty()) return wrong;
     advance([] { return false; }, noted_lazily_within);
     if (!wrong_.empty()) return wrong_;
     if (auto difference = compare(); !difference.empty()) return difference;
@@ -475,16 +478,33 @@ class Run {
     return ended ? "" : "liveness: hosts wait though everything is well" + targets_.waiting();
   }
 
+  std::optional<Management::Answer> ask(const char* path) {
+    const auto answer = std::make_shared<std::optional<Management::Answer>>();
+    cluster_.management.call(Management::get(path), 6,
+                             [answer](const Management::Answer& given) { *answer = given; });
+    return advance([&answer] { return answer->has_value(); }, seconds(60)) ? *answer : std::nullopt;
+  }
+
+  std::string status_at_rest() {
+    const io::Instant until = cluster_.world.now() + status_limit;
+    for (;;) {
+      const auto answer = ask("SpStatus");
+      if (!answer) return wrong_.empty() ? "status: nobody answers" : wrong_;
+      const std::string wrong =
+          answer->ok() ? finding_without_cause(cluster_, answer->data) : answer->text;
+      if (answer->ok() && wrong.empty()) return "";
+      if (cluster_.world.now() >= until) return "status: although all has healed, " + wrong;
+      if (advance([] { return false; }, seconds(1)); !wrong_.empty()) return wrong_;
+    }
+  }
+
   // What management counts is what one copy of each set holds. What deleted snapshots have left may
   // still become less while it does.
   std::string space_at_rest() {
     std::string wrong;
     for (int attempt = 0; attempt < 20; ++attempt) {
-      std::optional<Management::Answer> answer;
-      cluster_.management.call(Management::get("SpSpaceTotal"), 6,
-                               [&answer](const Management::Answer& given) { answer = given; });
-      if (!advance([&answer] { return answer.has_value(); }, seconds(60)))
-        return wrong_.empty() ? "space: nobody counts it" : wrong_;
+      const auto answer = ask("SpSpaceTotal");
+      if (!answer) return wrong_.empty() ? "space: nobody counts it" : wrong_;
       if (answer->text.find("upgrade it") != std::string::npos) return "";
       if (auto difference = compare(); !difference.empty()) return difference;
       const uint64_t held = cluster_.bytes_of_one_copy();

@@ -102,7 +102,7 @@ map::Map sample_map() {
   for (NodeId node = 1; node <= 3; ++node) {
     map.nodes[node] = {.id = node,
                        .name = "node" + std::to_string(node),
-                       .fault_set = node == 3 ? "rack-b" : "rack-a",
+                       .fault_set = "rack-" + std::to_string(node),
                        .up = true};
     for (const auto kind : {ServiceKind::server, ServiceKind::mgmt, ServiceKind::client}) {
       const ServiceId id{kind, node, 1};

@@ -66,7 +66,6 @@ TEST_CASE("a node that is down is said once, with its disks, its volumes and its
 TEST_CASE("severe findings come first, and notes do not make the whole worse") {
   Bench bench;
   map::Map& map = bench.member.row;
-  for (auto& [id, node] : map.nodes) node.fault_set.clear();
   map.groups.at(1).copies = 2;
   map.groups.at(1).min_copies = 1;
   CHECK_MESSAGE(look(bench).health == "ok", look(bench).all());
@@ -189,7 +188,6 @@ TEST_CASE("disks without a copy of the agreed state are warned of, also when mos
 TEST_CASE("disks of two fault sets are urgent, unless they hold nothing or are expected down") {
   Bench bench;
   map::Map& map = bench.member.row;
-  for (auto& [id, node] : map.nodes) node.fault_set.clear();
   const auto is_urgent = [&] {
     return bench.call("GET", "SpStatus").body.find(R"("urgent":true)") != std::string::npos;
   };
