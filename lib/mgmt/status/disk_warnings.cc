@@ -45,7 +45,6 @@ void look_at_disk(const map::Disk& disk, const wire::DiskNews& news, int64_t now
 // Virtual drives often claim to rotate, and name no model.
 void find_without_journal(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                           Findings& findings) {
-  if (map.cluster.feature_level < wire::level_of_journals) return;
   std::vector<DiskId> disks;
   for (const auto& service : reports) {
     for (const wire::DiskNews& news : service.report.news.disks) {

@@ -48,7 +48,7 @@ std::string bands_text(const api::Value& bands) {
                      : fmt::format("; all stand {} more loss{}", stands, stands == 1 ? "" : "es"));
 }
 
-// Empty where no disk lies on a drive, and of an older service.
+// Empty where no disk lies on a drive.
 std::string drives_text(const api::Value& drives) {
   std::string text;
   if (const int64_t all = drives["all"].integer_or_zero(); all > 0)
@@ -126,7 +126,7 @@ Result<api::Value> poll_health(Remote& remote, bool with_progress) {
   const auto deadline = std::chrono::steady_clock::now() + remote.timeout;
   while (true) {
     auto status = remote.get("SpStatus");
-    const bool healthy = status.ok() && is_settled(remote, *status);
+    const bool healthy = status.ok() && is_settled(*status);
     if (healthy || std::chrono::steady_clock::now() >= deadline) return status;
     if (with_progress && status.ok())
       show_progress(fmt::format("{}; tasks: {}; disk sets: {}",
@@ -196,11 +196,10 @@ std::string health_text(const api::Value& status, const OutputOptions& output) {
   }
   std::set<std::string> referred;
   for (const auto& warning : status["warnings"].elements()) {
-    const std::string code = warning["code"].text_or_empty();  // none of an older service
+    const std::string code = warning["code"].text_or_empty();
     text += fmt::format("{:<12}{}", warning["severity"].text_or_empty(),
                         warning["text"].text_or_empty());
-    if (!code.empty() && referred.insert(code).second)
-      text += fmt::format(" (see sp-recovery(7), {})", code);
+    if (referred.insert(code).second) text += fmt::format(" (see sp-recovery(7), {})", code);
     text += "\n";
   }
   for (const auto& member : status["system"]["members"].elements())
