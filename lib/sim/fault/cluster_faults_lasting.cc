@@ -6,6 +6,7 @@
 #include "platform/base/probe.h"
 #include "sim/check/stripe_view.h"
 #include "sim/fault/cluster_faults.h"
+#include "storage/disk/journal_disk.h"
 #include "storage/disk/superblock.h"
 #include "storage/store/check.h"
 

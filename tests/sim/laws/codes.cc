@@ -49,7 +49,8 @@ const std::vector<CodeElsewhere> codes_elsewhere = {
      R"("MEMBER-UNREACHABLE") ==)"},
     {"MOVE-WAITS", "sim/system/moves_test.cc", "CHECK(move_waits())", "CHECK_FALSE(move_waits())"},
     {"MOVE-STALLED", "unit/mgmt/drivers_test.cc", "waits for free space", R"("MOVE-STALLED"))"},
-    {"SAFEGUARD", "sim/system/safeguards_test.cc", "is left out", R"(!status_says(rig, "SAFEGUARD"))"},
+    {"SAFEGUARD", "sim/system/safeguards_test.cc", "is left out",
+     R"(!status_says(rig, "SAFEGUARD"))"},
     // Needs a real kernel whose ublk devices cannot grow. `make soak` runs it in a guest.
     {"DEVICE-SMALL", "system/guest_grow.sh", "wait_for is_reported", "! is_reported"},
 };

@@ -84,7 +84,8 @@ Status disk_refused(Sighting& see) {
   SP_CHECK(see.cluster.world.disks().add("/twin", see.cluster.setup.disk_bytes));
   const auto is_formatted = std::make_shared<bool>();
   see.cluster.format_disk("/twin", 1, [is_formatted](uint64_t) { *is_formatted = true; });
-  SP_CHECK(see.one.await("no disk is formatted", [&] { return *is_formatted; }, 10s));
+  SP_CHECK(see.one.await(
+      "no disk is formatted", [&] { return *is_formatted; }, 10s));
   see.cluster.node(3).server->paths.emplace_back("/twin");
   see.restart_server(3);
   SP_CHECK(see.comes());
@@ -253,7 +254,11 @@ const std::vector<SimulatedCode> codes_of_data = {
     {"MIN-COPIES", min_copies},
     {"PLACEMENT", placement},
     {"SETS-FEW", sets_few},
-    {"REQUESTS-WAIT", [](Sighting& see) { return without_servers(see, {2, 3}, 0); }, with_load},
+    {"REQUESTS-WAIT",
+     [](Sighting& see) {
+       return without_servers(see, {2, 3}, 0);
+     },
+     with_load},
     {"BANDS-DOWN", bands_down, with_four_nodes},
     {"COLUMNS-MISSING", columns_missing, with_four_nodes},
     {"COLUMNS-CROWDED", columns_crowded, with_four_nodes},
