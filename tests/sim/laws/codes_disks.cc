@@ -117,10 +117,10 @@ Status encryption(Sighting& see) {
   return see.post("SpEncryptionSet", R"({"paused":false})");
 }
 
-void with_small_disks(ClusterSetup& setup) { setup.disk_slots = 1000; }
+void with_small_disks(ClusterSetup& setup) { setup.disk_slots = 4000; }
 
 Status disk_full(Sighting& see) {
-  SP_CHECK(write_volume(see, 864));
+  SP_CHECK(write_volume(see, 3440));
   SP_CHECK(see.comes(3));
   return see.post("VolumeDelete/v");
 }
@@ -190,10 +190,12 @@ Status min_copies(Sighting& see) {
   return see.post("VolumeTemplateUpdate/work", R"({"minCopies":2})");
 }
 
+void with_two_disks_each(ClusterSetup& setup) { setup.disks_per_server = 2; }
+
 Status placement(Sighting& see) {
-  SP_CHECK(see.post("PlacementGroupUpdate/all", R"({"rmDisks":[3],"force":true})"));
+  SP_CHECK(see.post("PlacementGroupUpdate/all", R"({"rmDisks":[5,6],"force":true})"));
   SP_CHECK(see.comes());
-  return see.post("PlacementGroupUpdate/all", R"({"addDisks":[3]})");
+  return see.post("PlacementGroupUpdate/all", R"({"addDisks":[5,6]})");
 }
 
 Status sets_few(Sighting& see) {
@@ -252,7 +254,7 @@ const std::vector<SimulatedCode> codes_of_data = {
     {"COPIES-MISSING", without_one_server},
     {"COPIES-CROWDED", drive_in_other_node},
     {"MIN-COPIES", min_copies},
-    {"PLACEMENT", placement},
+    {"PLACEMENT", placement, with_two_disks_each},
     {"SETS-FEW", sets_few},
     {"REQUESTS-WAIT",
      [](Sighting& see) {

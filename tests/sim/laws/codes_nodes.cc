@@ -85,16 +85,21 @@ Status export_without_service(Sighting& see) {
   return see.post("SpTargetPortalDelete", R"({"address":"10.0.0.99"})");
 }
 
-Status network(Sighting& see) {
-  const auto set_port = [&see](bool open) {
-    see.cluster.world.net().set_port(see.cluster.node(4).ip, see.cluster.node(3).ip,
-                                     Cluster::server_port, open);
+// That of the server of node 3.
+Status close_port_to(Sighting& see, const std::vector<NodeId>& nodes) {
+  const auto set_port = [&](bool open) {
+    for (const NodeId node : nodes)
+      see.cluster.world.net().set_port(see.cluster.node(node).ip, see.cluster.node(3).ip,
+                                       Cluster::server_port, open);
   };
   set_port(false);
   SP_CHECK(see.comes());
   set_port(true);
   return {};
 }
+
+Status network(Sighting& see) { return close_port_to(see, {4}); }
+Status node_apart(Sighting& see) { return close_port_to(see, {1, 2, 4}); }
 
 void with_two_networks(ClusterSetup& setup) { setup.networks = 2; }
 
@@ -147,9 +152,10 @@ const std::vector<SimulatedCode> codes_of_nodes = {
 
 const std::vector<SimulatedCode> codes_of_networks = {
     {"NETWORK", network, with_load},
+    {"NODE-APART", node_apart, with_load},
     bad_interface("NETWORK-DOWN", {.is_mute = true, .is_deaf = true}),
     bad_interface("NETWORK-MTU", {.has_small_mtu = true}),
-    bad_interface("NETWORK-LOSS", {.loss = 0.1}),
+    bad_interface("NETWORK-LOSS", {.loss = 0.02}),
     bad_interface("NETWORK-SLOW", {.delay = 10ms}),
     bad_interface("NETWORK-DAMAGE", {.garbling = 0.1}),
     {"NETWORK-FLAPS", network_flaps, with_two_networks},
