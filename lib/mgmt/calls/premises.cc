@@ -50,15 +50,7 @@ Result<map::PurgeVolumes> purge_command(Context& context, const SpPurge& request
   return purge;
 }
 
-Reply volumes_purge(Context& context, SpPurge request) {
-  SP_CO_TRY(map::PurgeVolumes purge, purge_command(context, request));
-  for (const map::Seen& seen : purge.premise.volumes) {
-    const VolumeId id = seen.volume;
-    if (user_of(context.map(), id) == nullptr && !context.map().moves.contains(id)) continue;
-    SP_AWAIT_CHECK(wait_until_detached(context, id));
-    SP_AWAIT_CHECK(end_move_for_deletion(context, id));
-  }
-  if (purge.premise.volumes.empty()) co_return context.ok();
+Reply commit_purge(Context& context, map::PurgeVolumes purge) {
   // So that the map has the changes that this service has made.
   SP_AWAIT_DONE(context.take_turn());
   const Status holds = map::check_premise(context.map(), purge.premise);
@@ -70,6 +62,20 @@ Reply volumes_purge(Context& context, SpPurge request) {
   for (const std::string& name : names) log_deletion(context, name, !purge.for_good);
   SP_AWAIT_CHECK(context.confirm(index));
   co_return context.ok();
+}
+
+Reply volumes_purge(Context& context, SpPurge request) {
+  SP_CO_TRY(const map::PurgeVolumes purge, purge_command(context, request));
+  if (purge.premise.volumes.empty()) co_return context.ok();
+  std::vector<VolumeId> moving;
+  for (const map::Seen& seen : purge.premise.volumes) {
+    const bool moves = context.map().moves.contains(seen.volume);
+    if (moves) moving.push_back(seen.volume);
+    if (moves || user_of(context.map(), seen.volume) != nullptr)
+      SP_AWAIT_CHECK(wait_until_detached(context, seen.volume));
+  }
+  const auto deletion = [&context, &purge] { return commit_purge(context, purge); };
+  SP_AWAIT_RETURN(instead_of_moves(context, moving, deletion));
 }
 
 Reply snapshot_redate(Context& context, SpSnapshotRedate request, Fields& faults) {

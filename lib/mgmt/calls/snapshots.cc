@@ -166,17 +166,22 @@ Result<map::FreezeVolume> freeze_command(Context& context, const VolumeFreeze& r
   return command;
 }
 
+Reply commit_freeze(Context& context, VolumeFreeze request, Fields& faults, VolumeId volume) {
+  SP_AWAIT_DONE(context.take_turn());
+  SP_CO_TRY(const auto freeze, freeze_command(context, request, faults));
+  if (freeze.volume != volume)
+    co_return Error(Code::refused, "another volume has got that name meanwhile");
+  SP_AWAIT_CHECK(freeze_volume(context, freeze));
+  co_return context.ok();
+}
+
 Reply volume_freeze(Context& context, VolumeFreeze request, Fields& faults) {
   // A faulty request must not cancel a move.
   SP_CO_TRY(const auto asked, freeze_command(context, request, faults));
   SP_AWAIT_CHECK(wait_until_detached(context, asked.volume));
-  SP_AWAIT_CHECK(end_move_for_driver(context, asked.volume));
-  SP_AWAIT_DONE(context.take_turn());
-  SP_CO_TRY(const auto freeze, freeze_command(context, request, faults));
-  if (freeze.volume != asked.volume)
-    co_return Error(Code::refused, "another volume has got that name meanwhile");
-  SP_AWAIT_CHECK(freeze_volume(context, freeze));
-  co_return context.ok();
+  const auto freeze = [&] { return commit_freeze(context, request, faults, asked.volume); };
+  const std::vector<VolumeId> ending(context.careful() ? 0 : 1, asked.volume);
+  SP_AWAIT_RETURN(instead_of_moves(context, ending, freeze));
 }
 
 // Also true for a recovery point that was fetched, or is of the volume that this one has replaced.
@@ -240,16 +245,37 @@ bool has_stopped_set(const map::Map& map, const map::Volume& volume) {
   return is_stopped;
 }
 
+struct Revert {
+  VolumeId volume = 0;
+  map::Command command;
+  bool keeps_size = false;
+};
+
+// The size that stays is the one at this moment. The turn keeps other requests from changing it
+// between the two commands. The result is an error if the volume has not got its size back.
+Task<Result<Context::Proposed>> try_revert(Context& context, Revert revert) {
+  if (!revert.keeps_size) SP_AWAIT_RETURN(context.try_propose(revert.command));
+  SP_AWAIT_VALUE(const io::TaskLock::Guard turn, context.core().turn.acquire());
+  const auto size_now = [&context, id = revert.volume] {
+    return context.map().volumes.contains(id) ? context.map().volumes.at(id).size_bytes : 0;
+  };
+  const map::UpdateVolume grow{.volume = revert.volume, .size_bytes = size_now()};
+  SP_AWAIT(const auto reverted, context.try_propose(revert.command));
+  if (reverted.refusal || size_now() >= *grow.size_bytes) co_return reverted;
+  SP_AWAIT_CHECK(context.propose(grow));
+  co_return reverted;
+}
+
 // What the volume holds becomes a snapshot in the trash. It stays a snapshot where this service
 // does not live to put it there.
-Task<Status> revert_and_keep(Context& context, VolumeId volume, map::Command revert) {
-  if (!context.map().volumes.contains(volume))
+Task<Status> revert_and_keep(Context& context, Revert revert) {
+  if (!context.map().volumes.contains(revert.volume))
     co_return Error(Code::not_found, "the volume was deleted meanwhile");
   map::OpenCut open{.created_ms = context.time_ms()};
-  add_to_cut(context, open, {volume});
+  add_to_cut(context, open, {revert.volume});
   const std::string name = open.items[0].name;
   SP_AWAIT(const auto kept, take_snapshots(context, open, false));
-  SP_AWAIT(const auto reverted, context.try_propose(std::move(revert)));
+  SP_AWAIT(const auto reverted, try_revert(context, revert));
   if (!reverted.refusal)
     context.note(fmt::format("what the volume held is in the trash, as snapshot {}", name));
   const bool may_be_done = !reverted.refusal || reverted.refusal->code() == Code::timed_out;
@@ -283,10 +309,9 @@ Reply volume_revert(Context& context, VolumeRevert request, Fields& faults) {
     co_return Error(Code::no_space,
                     "the tenant is above its quota, so the volume could not get its size "
                     "back: say revertSize, or have the quota raised");
-  const map::UpdateVolume grow{.volume = id, .size_bytes = volume->size_bytes};
   const uint64_t bytes_before = volume->size_bytes, bytes_after = snapshot.size_bytes;
-  const map::Command revert = revert_command(context, *volume, snapshot);
-  const bool is_refused = revert.is<map::RevertVolume>() &&
+  const Revert revert{id, revert_command(context, *volume, snapshot), keeps_size};
+  const bool is_refused = revert.command.is<map::RevertVolume>() &&
                           (volume->root != snapshot.root || volume->group != snapshot.group);
   const bool keeps = !is_refused && is_unrelated(context.map(), id, snapshot.id) &&
                      deletion_of(context, 0, request.now).is<map::TrashVolume>();
@@ -299,12 +324,13 @@ Reply volume_revert(Context& context, VolumeRevert request, Fields& faults) {
 
   SP_AWAIT_CHECK(wait_until_detached(context, id));
   SP_AWAIT_CHECK(end_departure_for_driver(context, id));
-  if (keeps && (must_keep || takes_writes()))
-    SP_AWAIT_CHECK(revert_and_keep(context, id, revert));
-  else
-    SP_AWAIT_CHECK(context.propose(revert));
-  if (grows) SP_AWAIT_RETURN(context.commit_and_confirm(grow));
-  if (bytes_after != bytes_before)
+  if (keeps && (must_keep || takes_writes())) {
+    SP_AWAIT_CHECK(revert_and_keep(context, revert));
+  } else {
+    SP_AWAIT(const auto reverted, try_revert(context, revert));
+    if (reverted.refusal) co_return context.explain(*reverted.refusal);
+  }
+  if (!keeps_size && bytes_after != bytes_before)
     context.note(fmt::format("the size of the volume has changed from {} to {}",
                              format_size(bytes_before), format_size(bytes_after)));
   SP_AWAIT_CHECK(context.confirm(context.map().index));

@@ -26,6 +26,8 @@ namespace sp::mgmt {
 
 namespace {
 
+constexpr uint32_t forced_detaches_max = 3;  // for one deletion
+
 std::string text_of(const map::Map& map, VolumeId id, const std::string& name) {
   return name.empty() ? "~" + global_id(map, id) : name;
 }
@@ -198,11 +200,18 @@ Reply delete_named(Context& context, Result<const map::Volume*> found, Kind kind
   SP_CO_CHECK(faults.finish());
   const VolumeId id = (*found)->id;
   SP_CO_CHECK(check_command(context, deletion_of(context, id, request.now)));
-  if (request.on_attached.starts_with("detach") && user_of(context.map(), id) != nullptr)
+  // Force also holds against a client that attaches while the others are fenced.
+  const uint32_t detaches = request.on_attached == "detachForce" ? forced_detaches_max
+                            : request.on_attached == "detach"    ? 1
+                                                                 : 0;
+  for (uint32_t n = 0; n < detaches && user_of(context.map(), id) != nullptr; ++n)
     SP_AWAIT_CHECK(detach_for_deletion(context, id, request));
   SP_AWAIT_CHECK(wait_until_detached(context, id));
-  SP_AWAIT_CHECK(end_move_for_deletion(context, id));
-  SP_AWAIT_RETURN(commit_deletion(context, id, deletion_of(context, id, request.now)));
+  const auto deletion = [&context, id, at_once = request.now] {
+    return commit_deletion(context, id, deletion_of(context, id, at_once));
+  };
+  const std::vector<VolumeId> deleted(1, id);
+  SP_AWAIT_RETURN(instead_of_moves(context, deleted, deletion));
 }
 
 Reply volume_delete(Context& context, VolumeDelete request, Fields& faults) {

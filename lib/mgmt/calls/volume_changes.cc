@@ -8,6 +8,7 @@
 #include "backup/volumecare/identity.h"
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/site_config.h"
+#include "cluster/map/departure_rules.h"
 #include "cluster/map/remote_export_rules.h"
 #include "mgmt/calls/machine_checks.h"
 #include "mgmt/planning/policy.h"
@@ -172,6 +173,12 @@ void impose_limits(const Context& context, const map::Volume& source, const std:
     clone.limits = context.map().templates.at(home).limits;
 }
 
+// If this fails, the date of the snapshot deletes it.
+Task<> drop_base(Context& context, VolumeId snapshot) {
+  const map::Command deletion = map::DeleteVolume{snapshot};
+  return io::best_effort(context.try_propose(deletion));
+}
+
 // A clone begins on the disks of its snapshot, and moves to its own template while it is in use.
 Reply create_clone(Context& context, VolumeCreate request, Fields& faults) {
   const bool is_of_volume = !request.base_on.empty();
@@ -199,7 +206,10 @@ Reply create_clone(Context& context, VolumeCreate request, Fields& faults) {
     SP_AWAIT(const auto taken, take_snapshots(context, base));
     clone.snapshot = taken.front();
   }
-  SP_AWAIT(const map::Volume* const volume, propose_volume(context, clone));
+  SP_AWAIT_VALUE(const auto made, propose_volume(context, clone));
+  if (!made.ok() && is_of_volume && made.error().code() != Code::timed_out)
+    SP_AWAIT_DONE(drop_base(context, clone.snapshot));
+  SP_CO_TRY(const map::Volume* const volume, made);
   VolumeCreated answer = answer_created(context.map(), *volume);
   if (is_of_volume) answer.auto_name = base.items[0].name;
   if (volume->template_name == home) co_return encode(answer);
@@ -223,15 +233,31 @@ Reply volume_create(Context& context, VolumeCreate request, Fields& faults) {
   SP_AWAIT_RETURN(create_clone(context, std::move(request), faults));
 }
 
-// The update comes first, because the move goes on for as long as it takes.
+// Another request has deleted or frozen the volume, or has sent it to the same template.
+bool needs_no_move(const map::Map& map, VolumeId id, const std::string& target) {
+  return !map.volumes.contains(id) || map::is_in_trash(map, id) || map::is_snapshot(map, id) ||
+         destination_of(map, map.volumes.at(id)) == target;
+}
+
+// The update comes first, because the move goes on for as long as it takes. But a move that is
+// going to be refused comes first, so that nothing changes.
 Reply update_and_move(Context& context, map::UpdateVolume update, std::string target, bool force) {
-  if (update.rename || update.size_bytes || update.limits || !update.tags.empty()) {
-    // Before anything is changed. A volume that is on its way is checked when that has been ended.
-    const bool unchecked = force || context.map().moves.contains(update.volume);
-    SP_AWAIT_CHECK(check_space(context, check_of_move(update.volume, 0, target, unchecked)));
-    SP_AWAIT_CHECK(context.propose(update));
+  const VolumeId id = update.volume;
+  if (!update.rename && !update.size_bytes && !update.limits && update.tags.empty())
+    SP_AWAIT_RETURN(send_to_template(context, id, target, force));
+  const bool moves = context.map().moves.contains(id);
+  if (context.careful() && (moves || map::departure_of(context.map(), id) != nullptr)) {
+    SP_AWAIT_CHECK(send_to_template(context, id, target, force));
+    SP_AWAIT_RETURN(context.commit(update));
   }
-  SP_AWAIT_RETURN(send_to_template(context, update.volume, target, force));
+  // A volume that is on its way is checked when that has been ended.
+  SP_AWAIT_CHECK(check_space(context, check_of_move(id, 0, target, force || moves)));
+  SP_AWAIT_CHECK(context.propose(update));
+  SP_AWAIT_VALUE(auto answer, send_to_template(context, id, target, force));
+  if (answer.ok() || answer.error().code() == Code::timed_out) co_return answer;
+  if (needs_no_move(context.map(), id, target)) co_return context.ok();
+  co_return Error(Code::timed_out,
+                  "the volume was changed, but does not move: " + answer.error().message());
 }
 
 // Of another member, only the service tells a share from an export.

@@ -2,7 +2,9 @@
 // drivers of clouds a change of template is over when it is answered, so what they ask next takes
 // the place of the move.
 #pragma once
+#include <functional>
 #include <string>
+#include <vector>
 
 #include "mgmt/requests/context.h"
 
@@ -11,13 +13,13 @@ namespace sp::mgmt {
 // The template that the volume will have when nothing else is asked for.
 const std::string& destination_of(const map::Map& map, const map::Volume& volume);
 
-// Cancels the volume's move, if it has one, or waits for its end. A careful request cancels
-// nothing, so its next command is refused.
-Task<Status> end_move_for_driver(Context& context, VolumeId volume);
-// The same, but only for a move to another member.
+// Cancels the volume's move to another member, if it has one. A careful request cancels nothing,
+// so its next command is refused.
 Task<Status> end_departure_for_driver(Context& context, VolumeId volume);
-// A deletion cancels a move to other disks for each caller.
-Task<Status> end_move_for_deletion(Context& context, VolumeId volume);
+// Cancels the moves of these volumes, or waits for their end, and runs `change`. If that is
+// refused, the moves to other disks begin again.
+Reply instead_of_moves(Context& context, std::vector<VolumeId> volumes,
+                       std::function<Reply()> change);
 
 // As Context::try_propose. A `forced` move goes on although it may not fit
 // (mgmt/planning/forecast.h).

@@ -29,15 +29,15 @@ void Holder::attach(VolumeId volume, bool force, const Done& done) {
   options.rights = rights;
   options.force = force;
   options.instance = instance_;
-  attempt_ = client::Standalone::attach(
-      host_.host(), std::move(options),
-      [this, told = std::make_shared<Done>(done)](
-          Result<std::unique_ptr<client::Standalone>> result) {
-        if (!result.ok()) return end_and_tell(result.error(), *told);
-        attached_ = std::move(result).value();
-        write();
-        (*told)(Status());
-      });
+  attempt_ = client::Standalone::attach(host_.host(), std::move(options),
+                                        [this, told = std::make_shared<Done>(done)](
+                                            Result<std::unique_ptr<client::Standalone>> result) {
+                                          if (!result.ok())
+                                            return end_and_tell(result.error(), *told);
+                                          attached_ = std::move(result).value();
+                                          write();
+                                          (*told)(Status());
+                                        });
 }
 
 void Holder::detach(const Done& done) {

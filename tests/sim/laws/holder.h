@@ -21,6 +21,7 @@ class Holder {
   void stop_for(io::Duration time) { host_.pause(time); }
 
   bool holds() const { return attached_ != nullptr; }
+  bool is_leaving() const { return is_leaving_; }
   ClientId client() const;
   uint64_t rounds() const { return rounds_; }  // that were answered; a writer's last stamp
   const std::string& wrong() const { return wrong_; }

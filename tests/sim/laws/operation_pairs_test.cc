@@ -59,8 +59,7 @@ class Running {
 };
 
 // What may be left after the two have taken effect in this order.
-void add_outcomes(const Picture& before, const std::array<const Running*, 2>& order,
-                  std::set<std::string>& outcomes) {
+std::vector<Picture> after_both(const Picture& before, const std::array<const Running*, 2>& order) {
   std::vector<Picture> pictures{before};
   for (const Running* const running : order) {
     std::vector<Picture> next;
@@ -70,8 +69,24 @@ void add_outcomes(const Picture& before, const std::array<const Running*, 2>& or
     }
     pictures = std::move(next);
   }
-  for (const Picture& picture : pictures)
-    if (picture.is_possible) outcomes.insert(picture.text());
+  std::erase_if(pictures, [](const Picture& picture) { return !picture.is_possible; });
+  return pictures;
+}
+
+std::set<std::string> outcomes_of(const Picture& before, const Running& first,
+                                  const Running& second, bool is_in_order) {
+  Picture abandoned = before;
+  abandoned.writer = abandoned.reader = "";
+  const bool takes = first.operation.takes_holders_first || second.operation.takes_holders_first;
+  std::set<std::string> outcomes;
+  const auto add = [&](const std::array<const Running*, 2>& order) {
+    for (const Picture& picture : after_both(before, order)) outcomes.insert(picture.text());
+    for (const Picture& picture : after_both(abandoned, order))
+      if (takes && picture.volume.place != Picture::Place::listed) outcomes.insert(picture.text());
+  };
+  add({&first, &second});
+  if (!is_in_order) add({&second, &first});
+  return outcomes;
 }
 
 Status go_through(Stage& stage, const std::string& name, Picture& picture) {
@@ -110,9 +125,7 @@ Status is_whole_or_nothing(Case& one, const std::string& after, const Operation&
   SP_CHECK(first.finish());
   SP_CHECK(second.finish());
 
-  std::set<std::string> outcomes;
-  add_outcomes(before, {&first, &second}, outcomes);
-  if (!is_in_order) add_outcomes(before, {&second, &first}, outcomes);
+  const std::set<std::string> outcomes = outcomes_of(before, first, second, is_in_order);
   SP_TRY(const Picture left, stage.take_picture());
   if (!outcomes.contains(left.text()))
     return broken(fmt::format("\n  {}\n  {}\n  left:   {}\n  wanted: {}", first.text(),

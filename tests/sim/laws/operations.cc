@@ -9,7 +9,7 @@ namespace sp::sim::laws {
 namespace {
 
 using Place = Picture::Place;
-constexpr auto stopped_client_sleeps = std::chrono::seconds(3);  // longer than its lease
+constexpr auto stopped_client_sleeps = std::chrono::seconds(5);  // so it is declared down
 
 Reply reply_to_call(const Management::Answer& answer) {
   if (answer.ok()) return {};
@@ -140,6 +140,7 @@ void freeze_it(Picture& p) {
 void delete_to(Picture& p, Place place) {
   needs_no_holder(p);
   p.volume.place = place;
+  p.volume.template_name = "work";  // its move is cancelled
 }
 
 std::vector<Operation> operations_on_rows() {
@@ -177,14 +178,25 @@ std::vector<Operation> operations_on_rows() {
        [](Picture& p) {
          lose_holders(p);
          delete_to(p, Place::gone);
-       }},
+       },
+       {"", "attach"},
+       false,
+       nullptr,
+       true},
       {"delete by force",
        posts("VolumeDelete/~%", R"({"onAttached":"detachForce"})"),
        [](Picture& p) {
          lose_holders(p);
          delete_to(p, Place::trash);
        },
-       {"attach"}},
+       {"attach"},
+       false,
+       nullptr,
+       true},
+      {"purge",
+       posts("SpPurge", R"({"volumes":[{"globalId":"%","name":"v"}]})"),
+       [](Picture& p) { delete_to(p, Place::trash); },
+       {"slow move"}},
       {"undelete",
        posts("SpVolumeUndelete/~%", "{}"),
        [](Picture& p) { p.volume.place = Place::listed; },
@@ -222,12 +234,34 @@ std::vector<Operation> operations_that_move() {
   const Operation::Start move = posts("SpVolumeMove/~%", R"({"template":"far"})");
   const auto copying = move_is(map::MovePhase::copying);
   return {
-      {"slow move", posts("SpVolumeMove/~%", R"({"template":"far","iops":1})"), go_far,
-       {"", "attach"}, false, copying},
-      {"move at its last pass", move, go_far, {"", "attach"}, false, move_is(map::MovePhase::held), true},
-      {"move at its end", move, go_far, {"", "attach"}, false, move_is(map::MovePhase::switched), true},
-      {"rebase", posts("VolumeRebase/~%", R"({"parentName":"old"})"), keep_all,
-       {"attach"}, false, copying},
+      {"slow move",
+       posts("SpVolumeMove/~%", R"({"template":"far","iops":1})"),
+       go_far,
+       {"", "attach"},
+       false,
+       copying},
+      {"move at its last pass",
+       move,
+       go_far,
+       {"", "attach"},
+       false,
+       move_is(map::MovePhase::held),
+       false,
+       true},
+      {"move at its end",
+       move,
+       go_far,
+       {"", "attach"},
+       false,
+       move_is(map::MovePhase::switched),
+       false,
+       true},
+      {"rebase",
+       posts("VolumeRebase/~%", R"({"parentName":"old"})"),
+       keep_all,
+       {"attach"},
+       false,
+       copying},
       {"cancel the move",
        posts("SpVolumeMoveCancel/~%"),
        [](Picture& p) { p.volume.template_name = "work"; },
@@ -246,7 +280,9 @@ std::vector<Operation> operations_of_holders() {
          p.writer = "guest";
        },
        {"", "slow move"}},
-      {"attach a reader", attaches("reader", reads, false), [](Picture& p) { p.reader += "reader"; },
+      {"attach a reader",
+       attaches("reader", reads, false),
+       [](Picture& p) { p.reader += "reader"; },
        {""}},
       {"take over",
        attaches("heir", writes, true),
@@ -267,7 +303,12 @@ std::vector<Operation> operations_of_holders() {
        {"attach a reader"},
        true},
       {"client is killed", with_holder(writes, holder_is_killed), lose_writer, {"attach"}, true},
-      {"client is stopped", with_holder(writes, holder_is_stopped), lose_writer, {"attach"}, true},
+      {"client is stopped",
+       with_holder(writes, holder_is_stopped),
+       lose_writer,
+       {"attach"},
+       true,
+       [](const map::Map&) { return true; }},
   };
 }
 

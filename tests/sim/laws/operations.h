@@ -29,7 +29,8 @@ struct Operation {
   bool needs_holder = false;  // so `after` also counts when it comes second
   // The moment at which it is held. Null: the cluster has agreed on its first change.
   std::function<bool(const map::Map&)> is_halfway{};
-  bool is_only_first = false;  // it differs from another row only in that moment
+  bool takes_holders_first = false;  // and then deletes, so another operation fits in between
+  bool is_only_first = false;        // it differs from another row only in that moment
 };
 
 const std::vector<Operation>& operations();

@@ -40,9 +40,9 @@ std::string Picture::text() const {
   std::multiset<std::string> rows{stage_row_text(old)};
   for (const Row& row : others) rows.insert(stage_row_text(row));
   const bool is_gone = volume.place == Place::gone;
-  return fmt::format("{} iops {}, tenant '{}', writer '{}', reader '{}'; {}", stage_row_text(volume),
-                     is_gone ? 0 : iops, is_gone ? "" : tenant, writer, reader,
-                     fmt::join(rows, ""));
+  return fmt::format("{} iops {}, tenant '{}', writer '{}', reader '{}'; {}",
+                     stage_row_text(volume), is_gone ? 0 : iops, is_gone ? "" : tenant, writer,
+                     reader, fmt::join(rows, ""));
 }
 
 ClusterSetup Stage::setup() {
@@ -50,7 +50,6 @@ ClusterSetup Stage::setup() {
   setup.volumes = 0;
   setup.management = 2;
   setup.sets = 2;
-  setup.disk_bytes = 16u << 20;
   setup.disk_log_pages = 128;
   setup.keep_deleted = std::chrono::hours(1);
   return setup;
@@ -86,8 +85,9 @@ Holder& Stage::add_holder(const std::string& name, map::Rights rights) {
 }
 
 Holder* Stage::holder(map::Rights rights) {
-  const auto found = std::ranges::find_if(
-      holders_, [rights](const Holder& some) { return some.holds() && some.rights == rights; });
+  const auto found = std::ranges::find_if(holders_, [rights](const Holder& some) {
+    return some.holds() && !some.is_leaving() && some.rights == rights;
+  });
   return found == holders_.end() ? nullptr : &*found;
 }
 
@@ -127,8 +127,8 @@ Status Stage::check_holders() {
 }
 
 Status Stage::read_content(const api::Value& listed, Picture::Row& row) {
-  SP_CHECK(visitor_->attach("~" + listed["visibleVolumeId"].text_or_empty(),
-                            map::Rights::read_only));
+  SP_CHECK(
+      visitor_->attach("~" + listed["visibleVolumeId"].text_or_empty(), map::Rights::read_only));
   SP_TRY(row.head, visitor_->read(stage_blocks_written - 1));
   if (row.objects > 1) {
     SP_TRY(row.tail, visitor_->read(limits::blocks_per_object + stage_blocks_written - 1));
@@ -163,12 +163,13 @@ Result<Picture> Stage::take_picture() {
     Picture::Row& row = is_the_volume   ? picture.volume
                         : name == "old" ? picture.old
                                         : picture.others.emplace_back();
-    row = {.name = listed["autoName"].boolean_or_false() ? "*" : name,
-           .is_snapshot = listed["snapshot"].boolean_or_false(),
-           .objects = static_cast<uint64_t>(listed["size"].integer_or_zero()) / limits::object_bytes,
-           .template_name = listed["templateName"].text_or_empty(),
-           .place = trashed.contains(path_of_row(listed)) ? Picture::Place::trash
-                                                          : Picture::Place::listed};
+    row = {
+        .name = listed["autoName"].boolean_or_false() ? "*" : name,
+        .is_snapshot = listed["snapshot"].boolean_or_false(),
+        .objects = static_cast<uint64_t>(listed["size"].integer_or_zero()) / limits::object_bytes,
+        .template_name = listed["templateName"].text_or_empty(),
+        .place =
+            trashed.contains(path_of_row(listed)) ? Picture::Place::trash : Picture::Place::listed};
     SP_CHECK(read_content(listed, row));
     if (!is_the_volume) continue;
     picture.iops = listed["iops"].integer_or_zero();

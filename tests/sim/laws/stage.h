@@ -39,7 +39,7 @@ class Stage {
   Status build();
 
   Holder& add_holder(const std::string& name, map::Rights rights);
-  Holder* holder(map::Rights rights);  // null: nobody with these rights holds the volume
+  Holder* holder(map::Rights rights);           // null: nobody with these rights holds the volume
   std::string with_id(std::string text) const;  // '%' stands for the global id of the volume
 
   // When all has come to rest. It ends the holders, and brings back what is in the trash.
