@@ -7,7 +7,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 BUILD=$(cd "$here/../.." && cd "${BUILD:-build}" && pwd)
 own_runner=$here/../guest/run.sh
 export BUILD GUEST=${GUEST:-$own_runner}
-all=(kvm hypervisor boot attach grow threads direct iscsi share nfs failover erasure nvmf old_kernel)
+all=(kvm hypervisor boot attach devices threads direct iscsi share nfs failover erasure nvmf old_kernel)
 
 # guest_attach.sh runs inside the virtual machine.
 run_attach() (
@@ -28,6 +28,7 @@ done
 for name in "$@"; do
   case $name in
     attach) run_attach ;;
+    devices) "$here/device_events.sh" --guest ;;
     kvm | boot | old_kernel) "$here/guest_$name.sh" ;;
     *)
       # A download must not count against the time that a test waits for its guest.
