@@ -2,7 +2,7 @@
 //   sp-setup-plan new NAME ID FACTS OUTPUT | add FACTS OUTPUT | order | back NUMBER | level
 //   sp-setup-plan token FILE | users | managers | node-of DISK... | replace FACTS OUTPUT DISK... |
 //                 remove-disks OUTPUT DISK... | rejoin FACTS OUTPUT | retire OUTPUT NAME... |
-//                 servers OUTPUT NODE COUNT
+//                 servers OUTPUT NODE COUNT | active
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
@@ -142,6 +142,16 @@ Status print_managers(cli::Remote& remote, const Values&) {
   return {};
 }
 
+Status print_active(cli::Remote& remote, const Values&) {
+  SP_TRY(const auto view, setup::view_cluster(remote));
+  for (const auto& [number, service] : view.services.mgmt) {
+    if (service.node != view.summary.cluster.active_mgmt || !service.started_s) continue;
+    fmt::print("{} {}\n", service.node, *service.started_s);
+    return {};
+  }
+  return Error(Code::transient, "no sp-mgmt is active: see sp-status");
+}
+
 Status print_users(cli::Remote& remote, const Values&) {
   SP_TRY(const auto view, setup::view_cluster(remote));
   SP_TRY(const auto use, setup::view_use(remote));
@@ -227,6 +237,7 @@ int main(int argc, char** argv) {
   verb("node-of", "Print the number of the node that has these disks.", print_node_of)
       .arguments("DISK", v.words, disks_help);
   verb("managers", "List the nodes on which sp-mgmt runs.", print_managers);
+  verb("active", "Print the node and the start time of the active sp-mgmt.", print_active);
   verb("users", "List the volumes that running computers use.", print_users);
   verb("order", "List the nodes and hosts in the order of an upgrade.", print_order)
       .text("--maintenance", "TEXT", v.maintenance,

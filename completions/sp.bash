@@ -179,6 +179,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-setup-plan servers") printf '%s\n' --help ;;
     "sp-setup-plan node-of") printf '%s\n' --help ;;
     "sp-setup-plan managers") printf '%s\n' --help ;;
+    "sp-setup-plan active") printf '%s\n' --help ;;
     "sp-setup-plan users") printf '%s\n' --help ;;
     "sp-setup-plan order") printf '%s\n' --help '--maintenance=TEXT' ;;
     "sp-setup-plan back") printf '%s\n' --help '--since=N' ;;
@@ -343,7 +344,7 @@ _sp_verbs() { # command: its verbs
     sp-replicate) echo key site run status list verify fetch expire serve authorized-keys receive ;;
     sp-scrub) echo start pause continue status ;;
     sp-security) echo status check settings require allow encrypt-data cipher ;;
-    sp-setup-plan) echo new add replace rejoin remove-disks retire servers node-of managers users order back level token ;;
+    sp-setup-plan) echo new add replace rejoin remove-disks retire servers node-of managers active users order back level token ;;
     sp-share) echo list create update move delete ;;
     sp-snap) echo create list space show delete deleted undelete purge rename tag keep rollback clone diff send receive verify ;;
     sp-stat) echo print targets hosts ;;

@@ -141,7 +141,13 @@ token_row() { echo "$1 admin - - valid - ${4:-then} 127.0.0.9 ${3:-no} $2"; } # 
       token_row $row "$([ "${row%% *}" != "$1" ] || echo later)"
     done
   }
-  watch() { all_rows none >tokens; all_rows "$1" >later; with_parts harden "sleep() { cp later tokens; }; ${2:-} refuse_open_clients"; }
+  watch() { # token that is used, statements before the watch
+    all_rows none >tokens
+    all_rows "$1" >later
+    echo '1 100' >active
+    with_parts harden 'sleep() { cp later tokens; }; sp-setup-plan() { cat active; }; look_every_s=40
+      '"${2:-}"$'\n'refuse_open_clients
+  }
   for token in first plain left; do
     watch "$token"
     assert_failure 4
@@ -151,6 +157,23 @@ token_row() { echo "$1 admin - - valid - ${4:-then} 127.0.0.9 ${3:-no} $2"; } # 
   assert_success
   watch first force=1
   assert_success
+  watch none 'sleep() { sed -i "/^plain/s/\$/ - - - 9 9/" tokens; }'
+  assert_failure 4
+  assert_line '  token plain, with its old secret'
+
+  # The next sp-mgmt knows nothing of a use, or only of an older one from elsewhere.
+  for record in : 'sed -i "s/then 127.0.0.9/older 127.0.0.1/" tokens'; do
+    fail_over='sleep() { if grep -q 100 active; then echo 1 200 >active; '"$record"'; else sed -i "/^first/s/- [a-z]* 127.0.0../- later 127.0.0.9/" tokens; fi; }'
+    watch first "$fail_over"
+    assert_failure 4
+    assert_line '  token first, from 127.0.0.9'
+    refute_output --partial 127.0.0.1
+  done
+  watch none 'sleep() { echo 2 100 >active; }'
+  assert_success
+  watch none 'sleep() { echo again >>active; }'
+  assert_failure 4
+  assert_output --partial 'cannot tell'
 }
 
 shut_down() { # statements before the job

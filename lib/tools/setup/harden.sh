@@ -6,6 +6,7 @@ declare -A step_of=(
   [data]='encrypt-data yes' [wire]='require wire' [secrets]='require secrets' [api]='require api'
 )
 watch_s=75 # cloud drivers ask for the free space once a minute
+look_every_s=5 watches_max=3
 
 is_closed() { # point
   sp-security --format=tsv |
@@ -168,17 +169,45 @@ move_drivers() {
       "and repeat this command"
 }
 
-refuse_open_clients() {
-  local before after
-  before=$(open_tokens)
-  [[ -n $before && -z $force ]] || return 0
-  say "looks for $watch_s seconds whether a client needs these tokens as they are:" \
-    "$(cut -d' ' -f1 <<<"$before" | xargs)"
-  sleep "$watch_s"
-  after=$(open_tokens)
-  after=$(grep -vxF "$before" <<<"$after" | awk '{ print "  token " $1 ", from " $4 }') || return 0
+# Prints "NAME LAST_USE CLIENT" for each secret of these tokens. A rotation leaves two secrets.
+open_uses() {
+  local tokens token use address
+  tokens=$(open_tokens) || return
+  [ -n "$tokens" ] || return 0
+  while read -r token _ use address; do
+    echo "$token $use from $address"
+    use=$(cell "$token" 15 sp-token list "$token") || return
+    [[ $use != [0-9]* ]] || echo "$token $use with its old secret"
+  done <<<"$tokens"
+}
+
+# Only the active sp-mgmt knows the exact last uses, and its successor has older ones. So the watch
+# returns 1 unless one process has answered from its beginning to its end.
+watch_open_clients() {
+  local witness before after waited_s
+  witness=$(sp-setup-plan active) && before=$(open_uses) || return 1
+  for ((waited_s = 0; waited_s < watch_s; waited_s += look_every_s)); do
+    sleep "$look_every_s"
+    [ "$(sp-setup-plan active)" = "$witness" ] || return 1
+  done
+  after=$(open_uses) && [ "$(sp-setup-plan active)" = "$witness" ] || return 1
+  after=$(grep -vxF "$before" <<<"$after" | sed -E 's/^([^ ]+) [^ ]+/  token \1,/') || return 0
   fail 4 "these clients would be shut out:"$'\n'"$after"$'\n'"Give each a token of its own and" \
     "TLS, by HARDENING in sp-security(7), and repeat this command. --force shuts them out"
+}
+
+refuse_open_clients() {
+  local tokens watches
+  tokens=$(open_tokens)
+  [[ -n $tokens && -z $force ]] || return 0
+  for ((watches = 0; watches < watches_max; ++watches)); do
+    say "looks for $watch_s seconds whether a client needs these tokens as they are:" \
+      "$(cut -d' ' -f1 <<<"$tokens" | xargs)"
+    ! watch_open_clients || return 0
+    say "the active sp-mgmt has changed or did not answer, so a client may have been missed"
+  done
+  fail 4 "cannot tell whether a client would be shut out, so the tokens work as before." \
+    "See 'sp-status', and repeat this command"
 }
 
 job_harden() {
