@@ -64,7 +64,14 @@ head -c 300000 /dev/urandom >"$dir/kept"
 says '' 'home write kept <"$dir/kept"'
 look
 
+# A client that only waits learns that its server is gone, also if that one hangs.
+wait_for 'ganesha=$(ganesha_of "$(field home node)")'
+at 4 bash -c 'exec 3<>"/dev/tcp/$0/2049" && echo connected && { timeout 100 cat <&3; echo "ended $?"; }' $ip >"$dir/waiting" 2>&1 &
+wait_for 'grep -qs connected "$dir/waiting"'
+kill -STOP "${ganesha:?}"
 share move home >/dev/null
+wait_for 'grep -q ended "$dir/waiting"'
+! grep -q "ended 124" "$dir/waiting" || fail "the connection of a waiting client was not reset"
 is_same_but_restarted "a move"
 
 wait_for 'ganesha=$(ganesha_of "$(field home node)")'

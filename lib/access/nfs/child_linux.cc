@@ -1,5 +1,6 @@
 #include "access/nfs/child_linux.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
@@ -7,6 +8,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <chrono>
 #include <csignal>
 #include <cstdlib>
 #include <sstream>
@@ -17,6 +19,7 @@ namespace {
 
 constexpr size_t line_bytes_max = 1000, reads_per_turn = 32;
 constexpr int could_not_start = 126;
+constexpr auto socket_search_max = std::chrono::milliseconds(100);
 
 std::vector<char*> pointers_to(std::vector<std::string>& texts) {
   std::vector<char*> pointers;
@@ -100,6 +103,25 @@ Result<os::Fd> Child::borrow(int number) const {
   const long own = ::syscall(SYS_pidfd_getfd, process_.number(), number, 0);
   if (own < 0) return os::system_error("reach a socket of " + plan_.arguments[0], errno);
   return os::Fd(static_cast<int>(own));
+}
+
+std::vector<os::Fd> Child::borrow_sockets() const {
+  std::vector<os::Fd> sockets;
+  DIR* const folder = ::opendir(("/proc/" + std::to_string(pid_) + "/fd").c_str());
+  if (folder == nullptr) return sockets;
+  const auto deadline = std::chrono::steady_clock::now() + socket_search_max;
+  while (const dirent* const entry = ::readdir(folder)) {
+    if (std::chrono::steady_clock::now() >= deadline) break;
+    // Only by the link: a look at a file itself could wait for a device that this process serves.
+    char target[sizeof "socket:"] = {};
+    if (::readlinkat(::dirfd(folder), entry->d_name, target, sizeof target - 1) < 0 ||
+        std::string_view(target) != "socket:")
+      continue;
+    if (auto socket = borrow(std::atoi(entry->d_name)); socket.ok())
+      sockets.push_back(std::move(*socket));
+  }
+  ::closedir(folder);
+  return sockets;
 }
 
 void Child::reap() {

@@ -32,6 +32,8 @@ class Child {
   void kill() const;
   void listen();                            // to what it has said so far
   Result<os::Fd> borrow(int number) const;  // a descriptor of its
+  // Of a program with very many open files, only those that are found in a tenth of a second.
+  std::vector<os::Fd> borrow_sockets() const;
 
  private:
   explicit Child(Plan plan) : plan_(std::move(plan)) {}

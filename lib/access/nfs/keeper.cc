@@ -269,11 +269,14 @@ void Keeper::complain(std::string trouble) {
 
 std::string Keeper::trouble() const {
   std::string text = trouble_;
+  const auto add = [&text](const std::string& more) {
+    text += (text.empty() || more.empty() ? "" : "; ") + more;
+  };
   const Steps::Health health = steps_->health();
-  if (text.empty() && !health.error.empty())
-    text = "its file system got an error: " + health.error + "; 'sp-share move' mounts it again";
-  if (text.empty() && serving()) text = health.remark;
-  if (text.empty() && serving() && host_.clock.now() < cure_shown_until_) text = cure_;
+  if (!health.error.empty() && (text.empty() || serving()))
+    add("its file system got an error: " + health.error + "; 'sp-share move' mounts it again");
+  if (serving()) add(health.remark);
+  if (serving() && host_.clock.now() < cure_shown_until_) add(cure_);
   return text.empty() ? text : map::share_trouble_head(share_.name) + text;
 }
 

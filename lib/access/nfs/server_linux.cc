@@ -1,5 +1,6 @@
 #include "access/nfs/server_linux.h"
 
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -99,9 +100,14 @@ void FileServer::give_up(Error why) {
   child_->kill();
 }
 
+// The kernel closes the sockets of a killed process later, when the address is gone and no reset
+// can be sent. A client that waits for an answer sends nothing, so it would never notice.
 void FileServer::kill() {
   killed_ = true;
+  const std::vector<os::Fd> sockets = child_->borrow_sockets();
   child_->kill();
+  const sockaddr nowhere{.sa_family = AF_UNSPEC};  // connect(2): it ends a TCP connection
+  for (const os::Fd& socket : sockets) (void)::connect(socket.number(), &nowhere, sizeof nowhere);
 }
 
 void FileServer::ended(Status status) {

@@ -26,7 +26,7 @@ class FileServer {
   // The gate outlives it.
   static Result<std::unique_ptr<FileServer>> start(io::RealHost& real, const Gate& gate, Plan plan);
   ~FileServer();
-  void kill();
+  void kill();  // and resets its connections before it returns
 
  private:
   FileServer(io::RealHost& real, const Gate& gate, Plan plan);

@@ -176,6 +176,13 @@ TEST_CASE_FIXTURE(Served, "a server that hangs is started again, unless the clus
     run(Keeper::cure_shown_for + 1min);
     CHECK_EQ(keeper->trouble(), "");
   }
+  SUBCASE("another trouble does not hide that") {
+    failing["grow"] = 5;
+    size_bytes *= 2;
+    run(15s);
+    CHECK(keeper->trouble().ends_with(
+        "grow has failed; its file server did not answer, and was started again"));
+  }
   SUBCASE("it cannot be killed") {
     is_unkillable = true;
     run(2s);
