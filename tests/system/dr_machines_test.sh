@@ -165,6 +165,8 @@ touch here/fails-stop-db1
 expect 1 sp-dr switch shop --to rome --yes
 sp-replicate run >/dev/null
 expect 0 there sp-dr failover shop --yes --fenced test
+says "berlin was told of the failover"
+same "$(state here)" superseded "the old site after a failover"
 same "$(running there), $(state there)" "db1 db2 web1, running" "after a failover"
 expect 0 there sp-dr failover shop --yes --all
 same "$(running there)" "$all" "after a failover of all"

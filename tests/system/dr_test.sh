@@ -88,9 +88,11 @@ expect 7 sp-replicate run
 rm here/cut
 
 # --- Berlin is killed, and its link stays down ---
-mv here/via/link here/via/down
-printf '#!/bin/sh\nexit 255\n' >here/via/link
-chmod +x here/via/link
+for site in here there; do
+  mv $site/via/link $site/via/down
+  printf '#!/bin/sh\nexit 255\n' >$site/via/link
+  chmod +x $site/via/link
+done
 cluster here kill all >/dev/null
 kill -9 $attached $writer && attached="" writer=""
 
@@ -109,7 +111,8 @@ same "$(state there) $(hooks)" "standby " "before the fail-over"
 in_steps there 1 failover shop --yes
 same "$(hooks | tr ' ' '\n' | tail -n 4 | xargs)" "start:real:db:db,log check:real:db:db,log start:real:web:web check:real:web:web" "hooks of a fail-over"
 for volume in db log web; do there sp-volume export $volume | cmp - $volume.point; done
-there sp-dr failover shop --yes >out
+there sp-dr failover shop --yes >out 2>errors
+says "berlin was not told of the failover"
 grep -qE "^plan shop runs at rome, in term 2; .* at most [0-9]{1,2} (minute is|minutes are) lost$" out || fail "the report: $(cat out)"
 there sp-vcctl run >/dev/null
 same "$(rows there sp-vcctl status | grep -v ^cvm=2 | cut -f1,2,3,7 | xargs)" "cvm=1 gold 2 ok web gold 1 ok" "protection in Rome"
@@ -125,7 +128,7 @@ says "this cluster has been down"
 sp-attach web --socket "$dir/web.nbd" >>attach.log 2>&1 &
 attached=$!
 until [ -S web.nbd ]; do sleep 0.05; done
-write_web() { qemu-io -f raw -c "write -P 2 0 4k" "nbd+unix:///web?socket=$dir/web.nbd" >/dev/null 2>&1; }
+write_web() { qemu-io -f raw -c "write -P 2 0 4k" "nbd+unix:///web?socket=$dir/web.nbd" >written 2>&1; }
 write_web &
 writer=$!
 until sp-status --requests 2>&1 | grep "may have taken over" >/dev/null; do kill -0 $writer; sleep 0.2; done
@@ -135,12 +138,15 @@ expect 0 sp-dr gate shop --alone
 wait $writer && writer=""
 same "$writer$(held)" "" "behind an open gate"
 expect 0 sp-dr gate shop
-cp here/via/down here/via/link
+for site in here there; do cp $site/via/down $site/via/link; done
 create new --tag cvm=3 --tag app=shop
+expect 0 there sp-dr failover shop --yes
+says "berlin was told of the failover"
+if write_web; then fail "a site that is superseded takes a write"; fi
+grep -q "Input/output error" written || fail "the error of a write: $(cat written)"
+same "$(held)" "sp-dr rejoin" "the advice at a site that is superseded"
 expect 5 sp-dr gate shop --alone
 says "is rome's since term 2"
-if write_web; then fail "a site that is superseded takes a write"; fi
-same "$(held)" "sp-dr rejoin" "the advice at a site that is superseded"
 kill $attached
 wait $attached || true
 attached=""

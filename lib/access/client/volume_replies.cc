@@ -71,7 +71,9 @@ void VolumeImpl::outcome(Piece& piece, wire::DataStatus status,
     case wire::DataStatus::fenced: return fence(text);
     case wire::DataStatus::damaged: return finish(piece, Error(Code::damaged, text));
     case wire::DataStatus::no_space: return wait_for_room(piece, text);
-    case wire::DataStatus::invalid: return finish(piece, Error(Code::invalid, text));
+    case wire::DataStatus::invalid:  // of a read or write, hosts take Code::invalid for the end
+      return finish(piece,
+                    Error(piece.operation->kind == Kind::look_up ? Code::invalid : Code::io, text));
     case wire::DataStatus::garbled: return write_garbled(piece, text);
     case wire::DataStatus::ok: break;
   }
@@ -83,7 +85,7 @@ void VolumeImpl::write_garbled(Piece& piece, const std::string& why) {
   for (size_t i = 0; i < piece.crcs.size(); ++i) {
     const Bytes block = piece.data.bytes().subspan(i * limits::block_bytes, limits::block_bytes);
     if (crc64(block) != piece.crcs[i])
-      return finish(piece, Error(Code::invalid, why + ": it has changed in this host's memory"));
+      return finish(piece, Error(Code::io, why + ": it has changed in this host's memory"));
   }
   rest(piece, piece.attempts == 0, "garbled on its way: " + why);
 }

@@ -203,16 +203,18 @@ void take_word(Ledger& ledger, const api::Value& word, std::optional<uint32_t> o
       std::ranges::count(ledger.plan.sites, told.site) == 1)
     ledger.term = told;
   const std::string sum = word["sum"].text_or_empty();
-  const bool is_offered = ledger.owns() && ledger.work.term != ledger.term.number;
+  // Until the volumes are made here, the last word of the former owner says which machines ran.
+  const bool is_arriving =
+      ledger.owns() && (ledger.work.term != ledger.term.number || ledger.is_at(Phase::making));
   ledger.heard = {
       .at_term = ledger.term.number,
       .work_term = word["workTerm"].integer_or_zero(),
       .phase = phase_of(word["phase"]),
       .sum = sum.substr(0, 16),
-      .members = is_offered ? std::move(ledger.heard.members) : std::nullopt,
+      .members = is_arriving ? std::move(ledger.heard.members) : std::nullopt,
       .outages = std::max(outages, ledger.heard.outages),
-      .volumes = is_offered ? std::move(ledger.heard.volumes) : MemberVolumes(),
-      .detached = is_offered ? std::move(ledger.heard.detached) : std::set<std::string>(),
+      .volumes = is_arriving ? std::move(ledger.heard.volumes) : MemberVolumes(),
+      .detached = is_arriving ? std::move(ledger.heard.detached) : std::set<std::string>(),
       .stores = policy_stores_in(word)};
   std::set<std::string> members = set_of_texts(word["members"]);
   if (!word["members"].is_null() && told.number == ledger.term.number && may_be_told(members)) {

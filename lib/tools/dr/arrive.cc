@@ -19,6 +19,9 @@ namespace sp::dr {
 
 namespace {
 
+constexpr std::chrono::milliseconds old_site_patience = std::chrono::seconds(5);
+constexpr int tell_tries_max = 4;
+
 Status check_way(const care::Estate& estate, const Ledger& ledger, const Members& members) {
   const auto found = obstacles(estate, ledger, members);
   return found.empty() ? Status() : refusal(found, "nothing was done");
@@ -172,6 +175,41 @@ Result<std::string> fence(Site& site, const Values& v) {
                            off.error().message(), ledger.peer()));
 }
 
+// A site that answers, but is busy or has many gates to close, gets further calls.
+Status call_briefly(Site& site) {
+  std::chrono::milliseconds& timeout = site.cluster().remote().timeout;
+  const auto usual = std::exchange(timeout, std::min(timeout, old_site_patience));
+  Status called = site.call_peer();
+  for (int tries = 1; tries < tell_tries_max && !called.ok(); ++tries) {
+    if (called.error().code() != Code::timed_out && called.error().code() != Code::transient) break;
+    site.pause(std::chrono::milliseconds(500));
+    called = site.call_peer();
+  }
+  timeout = usual;
+  return called;
+}
+
+// A fence stops machines, but other hosts may use the volumes, and --fenced may be a mistake.
+Status tell_old_site(Site& site) {
+  const Ledger& ledger = site.ledger();
+  Status told = call_briefly(site);
+  if (!ledger.owns())
+    return Error(Code::refused,
+                 fmt::format("plan {0} is {1}'s since term {2}: go on with 'sp-dr rejoin {0}'",
+                             site.name(), ledger.term.site, ledger.term.number));
+  if (told.ok() && (ledger.heard.sum.empty() || ledger.heard.is_unconfirmed))
+    told = Error(Code::not_found, "the cluster that answers lacks the plan");
+  if (told.ok())
+    warn(fmt::format("{} was told of the failover: its volumes of the plan refuse reads and writes",
+                     ledger.peer()));
+  else
+    warn(
+        fmt::format("{} was not told of the failover: {}. If it still runs, its volumes take "
+                    "writes until the sites have contact; this command, given again, calls it",
+                    ledger.peer(), told.error().message()));
+  return {};
+}
+
 Status fail_over(Site& site, const Values& v) {
   const int64_t begun_s = site.now_s();
   SP_CHECK(site.check_hook(site.ledger().plan.vm));
@@ -199,6 +237,7 @@ Status fail_over(Site& site, const Values& v) {
   }
   SP_CHECK(decide(site, view.estate, choice.members,
                   {.how = "failover", .fenced = fenced, .begun_s = begun_s}, term));
+  SP_CHECK(tell_old_site(site));
   return come_up(site, v);
 }
 
@@ -316,15 +355,20 @@ Status take_over(Site& site, const Values& v) {
 }
 
 Status failover(vcctl::Cluster& cluster, const Values& v) {
-  SP_TRY(Site site, Site::open(cluster, v.plan));
+  SP_TRY(Site site, Site::open(cluster, v.plan, v.dial));
   return site.locked(v.dry_run, [&]() -> Status {
     const Ledger& ledger = site.ledger();
     if (ledger.owns() && ledger.is_at(Phase::running) && ledger.work.how != "failover")
       return Error(Code::refused, fmt::format("plan {} runs here: a fail-over is given at {}",
                                               site.name(), ledger.peer()));
-    if (is_coming_up(ledger)) return come_up(site, v);
-    SP_CHECK(check_rejoined(site));
-    return fail_over(site, v);
+    if (!is_coming_up(ledger)) {
+      SP_CHECK(check_rejoined(site));
+      return fail_over(site, v);
+    }
+    // A site that has rejoined has no such volumes.
+    const bool has_rejoined = ledger.heard.work_term == ledger.term.number;
+    if (ledger.work.how == "failover" && !has_rejoined && !v.dry_run) SP_CHECK(tell_old_site(site));
+    return come_up(site, v);
   });
 }
 

@@ -124,24 +124,25 @@ Status await_working(Site& site, const VmHook& hook, Machines waiting, FailedCal
   return {};
 }
 
+std::string use_text(const api::ListedAttachment& row) {
+  if (!row.exported.empty())
+    return fmt::format(
+        "{} is {}: stop its hosts, then end that by 'sp-target unexport' or 'sp-share delete'",
+        row.volume, row.exported);
+  return fmt::format(
+      "{0} is attached at client {1}: stop its machine, then 'sp-attach {0} --detach --client {1}'",
+      row.volume, row.client);
+}
+
 Status await_detached(Site& site, const std::set<std::string>& ids) {
   vcctl::Cluster& cluster = site.cluster();
   for (const io::Instant deadline = cluster.now() + detach_patience;; site.pause(100ms)) {
     SP_TRY(const auto rows, cluster.call(api::SpAttachmentsList()).take());
-    const auto user = std::ranges::find_if(rows, [&](const api::ListedAttachment& row) {
-      return ids.contains(row.global_id) && row.state != "gone";
-    });
-    if (user == rows.end()) return {};
-    if (cluster.now() < deadline) continue;
-    if (!user->exported.empty())
-      return Error(Code::refused,
-                   fmt::format("{} is {}: stop its hosts, then end that by 'sp-target unexport' or "
-                               "'sp-share delete'",
-                               user->volume, user->exported));
-    return Error(Code::refused,
-                 fmt::format("{0} is attached at client {1}: stop its machine, then 'sp-attach {0} "
-                             "--detach --client {1}'",
-                             user->volume, user->client));
+    std::vector<std::string> users;
+    for (const api::ListedAttachment& row : rows)
+      if (ids.contains(row.global_id) && row.state != "gone") users.push_back(use_text(row));
+    if (users.empty()) return {};
+    if (cluster.now() >= deadline) return refusal(users, "then give the same command again");
   }
 }
 

@@ -60,6 +60,21 @@ TEST_CASE("rejoin saves a volume although an older snapshot has the name for tha
   CHECK(sites.read(sites.berlin, "db@lost-1.3") == 0);
 }
 
+TEST_CASE("rejoin names all volumes that are still in use") {
+  TwoSites sites("volume:web volume:db");
+  for (const char* const name : {"web", "db"}) sites.create(sites.berlin, name);
+  sites.send_points(sites.berlin);
+  sites.post(sites.berlin, "VolumesReassign",
+             R"([{"volume":"web","rw":[1]},{"volume":"db","rw":[1]}])");
+  REQUIRE_EQ(trouble(sites.fail_over(sites.rome)), "");
+  const Status refused = sites.rejoin(sites.berlin);
+  CHECK((fails_with(refused, "web is attached") && fails_with(refused, "db is attached")));
+  sites.post(sites.berlin, "VolumesReassign",
+             R"([{"volume":"web","detach":[1],"force":true},
+                 {"volume":"db","detach":[1],"force":true}])");
+  CHECK_EQ(trouble(sites.rejoin(sites.berlin)), "");
+}
+
 TEST_CASE("a switch does not leave a renamed volume behind, unless it is told to") {
   TwoSites sites("volume:web volume:db");
   for (const char* const name : {"web", "db"}) sites.create(sites.berlin, name);

@@ -255,6 +255,7 @@ void Year::fail_guests_over(Place& /*place*/) {
   run_replication(from);
   const auto running = guests_at(*from.site);
   dr::Values values{.plan = guests_plan, .fenced = "the model", .yes = true};
+  values.dial = to.site->dialer(from.site.get());
   if (!note(to, "fail guests over", dr::failover(*to.site, values))) return;
   values.dial = from.site->dialer(to.site.get());
   must(dr::rejoin(*from.site, values), "rejoin");

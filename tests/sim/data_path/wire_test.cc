@@ -59,7 +59,7 @@ TEST_CASE("garbled: a write that changes in its caller's memory fails, and is no
   data.data()[0] = std::byte{2};
   const Status status = rig.end_of(outcome, done);
   REQUIRE_FALSE(status.ok());
-  CHECK_EQ(status.error().code(), Code::invalid);
+  CHECK_EQ(status.error().code(), Code::io);
 }
 
 TEST_CASE("garbled: copies get writes again, in their order, and none is evicted") {

@@ -222,6 +222,11 @@ TEST_CASE("a machine is off only by the word of this switch, or of the last talk
   CHECK(was(offered, sites::tags_of_last_point("m2", Was::off)) == Was::off);
   // A site of version 0.3.0 leaves the tag on the volume, and sends it with its own last point.
   CHECK(was(offered, {{care::tag::last, "m2"}, {sites::last_was_tag, "m1.off"}}) == Was::unknown);
+  Ledger making = standby;
+  making.term = {2, "b"};
+  making.work = {"b", 2, Phase::making, "failover"};
+  talk(ledger_at("a"), making);
+  CHECK(was(making, {}) == Was::detached);
   talk(ledger_at("a"), standby, {"cvm=2"});
   CHECK(was(standby, sites::tags_of_last_point("m1", Was::off)) == Was::unknown);
 }
