@@ -79,6 +79,27 @@ std::string count_text(size_t count) {
   return fmt::format("{} disk set{}", count, count == 1 ? "" : "s");
 }
 
+// The sets that take no writes, of the groups in which none of these holds a volume or snapshot.
+std::map<GroupId, std::set<uint16_t>> stopped_and_unused(const map::Map& map) {
+  std::map<GroupId, std::set<uint16_t>> stopped;
+  for (const auto& [id, set] : map.sets)
+    if (const auto group = map.groups.find(id.group);
+        group != map.groups.end() && (set.acting.size() < group->second.min_copies ||
+                                      !state_of(map, set, group->second.copies).serves))
+      stopped[id.group].insert(id.index);
+  for (auto at = map.volumes.begin(); at != map.volumes.end() && !stopped.empty(); ++at) {
+    const map::Volume& volume = at->second;
+    const auto there = stopped.find(volume.group);
+    if (there == stopped.end() || map::is_in_trash(map, volume.id)) continue;
+    const uint64_t set_count = map.groups.at(volume.group).set_count;
+    const auto holds = [&](uint16_t index) {
+      return objects_on(map, volume, set_count, index) > 0;
+    };
+    if (std::ranges::any_of(there->second, holds)) stopped.erase(there);
+  }
+  return stopped;
+}
+
 // What sets that do not serve wait for, as the map tells it.
 class SetTroubles {
  public:
@@ -272,6 +293,12 @@ void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t n
   uint64_t all = 0, degraded = 0, missed = 0, recovering = 0, migrating = 0, waiting = 0;
   std::vector<SetId> below;
   SetTroubles troubles(map);
+  const auto unused = stopped_and_unused(map);
+  for (const auto& [group, indexes] : unused)
+    findings.warn(FindingCode::writes_wait,
+                  fmt::format("template {}: a new volume would wait for {}; "
+                              "no volume or snapshot has pieces there",
+                              map.groups.at(group).template_name, count_text(indexes.size())));
   for (const auto& [id, group] : map.groups) {
     if (!group.warning.empty())
       findings.warn(FindingCode::placement,
@@ -287,6 +314,7 @@ void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t n
     missed += state.degraded && (lacks_disks || !lacks_only_expected(map, set, now_ms));
     recovering += state.recovering;
     migrating += state.migrating;
+    if (unused.contains(id.group)) continue;
     if (state.serves && set.acting.size() < group->second.min_copies) below.push_back(id);
     waiting += !state.serves;
     if (!state.serves) troubles.add(state);

@@ -123,6 +123,32 @@ TEST_CASE("hundreds of disk sets that wait for one disk are one finding") {
         1);
 }
 
+TEST_CASE("disk sets that stop no volume and no snapshot are only a warning") {
+  Bench bench;
+  map::Map& map = bench.member.row;
+  map::DiskSet set = map.sets.at({1, 0});
+  set.id = {2, 0};
+  set.acting = {300};
+  std::string critical = "critical WRITES-WAIT";
+  SUBCASE("below min_copies") {}
+  SUBCASE("down") {
+    map.disks.at(300).up = false;
+    critical = "critical SETS-DOWN";
+  }
+  map.sets.at({1, 0}).acting = {100, 200};
+  map.sets[set.id] = set;
+  map.groups[2] = map.groups.at(1);
+  map.groups[2].id = 2;
+  map.groups[2].set_count = 1;
+  const Found found = look(bench);
+  CHECK_MESSAGE(found.health == "warning", found.all());
+  CHECK(found.count("a new volume would wait for 1 disk set") == 1);
+  const Value sets = bench.data("GET", "SpStatus")["sets"];
+  CHECK(sets["waiting"].integer_or_zero() + sets["readOnly"].integer_or_zero() == 0);
+  map.volumes.at(2).group = 2;
+  CHECK_MESSAGE(look(bench).count(critical) == 1, look(bench).all());
+}
+
 TEST_CASE("a disk that is down says why, also to who asks for it alone") {
   Bench bench;
   map::Map& map = bench.member.row;
