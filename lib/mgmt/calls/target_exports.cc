@@ -12,6 +12,7 @@
 #include "mgmt/calls/target_steps.h"
 #include "mgmt/planning/export_spread.h"
 #include "mgmt/planning/scope.h"
+#include "mgmt/planning/settings.h"
 #include "mgmt/requests/context.h"
 
 namespace sp::mgmt {
@@ -20,6 +21,8 @@ namespace {
 
 // A host that has just logged out is still in the newest report.
 constexpr auto sessions_end_within = std::chrono::seconds(2);
+// A service tells the cluster of a portal that it has failed to open for two seconds.
+constexpr auto troubles_judged_within = std::chrono::seconds(5);
 
 // Yields the keys of the exports, and spells the hosts as the map does. Each occurs once.
 Result<std::vector<VolumeId>> resolve_exports(Context& context, ExportAccess& wish) {
@@ -161,17 +164,22 @@ void put_troubles(Json& json, const map::Map& map, const std::vector<VolumeId>& 
 }
 
 // `moves`: JSON, or empty.
-Reply apply_and_show_exports(Context& context, TargetChange change, std::string moves = "") {
-  SP_AWAIT(const Reports all, apply_target_change(context, change));
+std::string changed_exports_json(Context& context, std::vector<VolumeId> volumes,
+                                 const Reports& all, const std::string& moves = "") {
   const map::Map& map = context.map();
   const TargetReports reports(map, all);
   Json json;
   json.begin_object().put_boolean("ok", true).put_number("generation", map.index);
-  put_exports(json.key("exports"), map, change.volumes, reports);
-  if (context.caller().is_confined()) change.volumes.clear();  // troubles may name any volume
-  put_troubles(json, map, change.volumes, reports);
+  put_exports(json.key("exports"), map, volumes, reports);
+  if (context.caller().is_confined()) volumes.clear();  // troubles may name any volume
+  put_troubles(json, map, volumes, reports);
   if (!moves.empty()) json.key("moves").raw(moves);
-  co_return json.end_object().take();
+  return json.end_object().take();
+}
+
+Reply apply_and_show_exports(Context& context, TargetChange change, std::string moves = "") {
+  SP_AWAIT(const Reports all, apply_target_change(context, change));
+  co_return changed_exports_json(context, change.volumes, all, moves);
 }
 
 // Without an instance: the owner if it is on that node, else the best one there.
@@ -240,15 +248,55 @@ Reply target_unexport(Context& context, SpTargetUnexport request) {
   SP_AWAIT_RETURN(apply_and_show_exports(context, std::move(change)));
 }
 
+// A service can try a portal only while it holds it, and an export brings the portals home. So the
+// cluster may learn only after a move that hosts cannot follow, and then moves the export on.
+// Yields the last trouble of the service, if it has lost the export by it.
+Task<Result<std::optional<std::string>>> why_not_kept(Context& context, VolumeId key,
+                                                      ClientId service, Reports& reports) {
+  std::string trouble;
+  const auto is_decided = [&](const TargetReports& now) {
+    const auto report = now.all().find(service);
+    if (report == now.all().end() || report->second->news.target.troubles.empty()) return true;
+    trouble = report->second->news.target.troubles.front().text;
+    return map::owner_of(context.map(), key) != service;
+  };
+  if (!is_decided(TargetReports(context.map(), reports))) {
+    SP_AWAIT(reports, watch_targets(context, troubles_judged_within, is_decided));
+  }
+  if (trouble.empty() || map::owner_of(context.map(), key) == service)
+    co_return std::optional<std::string>();
+  co_return std::optional(trouble);
+}
+
 Reply target_move(Context& context, SpTargetMove request) {
-  SP_TRY(const VolumeId key, export_key_named(context, request.volume));
+  SP_CO_TRY(const VolumeId key, export_key_named(context, request.volume));
+  ClientId chosen = 0;
+  Pairs pin_before;
   const TargetStep step{[key, to = request.to](Context& turn) {
     return decide_move(turn.map(), key, to.node, to.instance);
   }};
-  const TargetStep bucket{[key](Context& turn) { return decide_pins_bucket(turn.map(), key); }};
-  const TargetStep pin{
-      [key](Context& turn) { return decide_pins(turn.map(), pin_to_owner(turn.map(), key)); }};
-  return apply_and_show_exports(context, {{step, bucket, pin}, {key}});
+  const TargetStep bucket{[&chosen, key](Context& turn) {
+    chosen = map::owner_of(turn.map(), key);
+    return decide_pins_bucket(turn.map(), key);
+  }};
+  const TargetStep pin{[&pin_before, key](Context& turn) {
+    const Pairs wanted = pin_to_owner(turn.map(), key);
+    const Pairs& pins = pairs_of(turn.map(), pins_bucket);
+    for (const auto& [name, text] : wanted)
+      pin_before[name] = pins.contains(name) ? pins.at(name) : "";
+    return decide_pins(turn.map(), wanted);
+  }};
+  const TargetChange change{{step, bucket, pin}, {key}};
+  SP_AWAIT(Reports reports, apply_target_change(context, change));
+  SP_AWAIT(const std::optional<std::string> why, why_not_kept(context, key, chosen, reports));
+  if (!why) co_return changed_exports_json(context, change.volumes, reports);
+  const TargetStep unpin{
+      [&pin_before](Context& turn) { return decide_pins(turn.map(), pin_before); }};
+  const TargetChange undo{{unpin}, {key}};
+  SP_AWAIT_CHECK(apply_target_change(context, undo));
+  co_return Error(Code::refused,
+                  fmt::format("'{}' cannot move to {}: {}; 'sp-target exports' shows where it is",
+                              request.volume, map::target_text(chosen), *why));
 }
 
 Reply target_balance_plan(Context& context) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <thread>
+#include <utility>
 
 #include "access/client/room_wait.h"
 #include "access/client/share_wait.h"
@@ -51,6 +52,13 @@ int tell_when_served(cli::Remote& remote, const ShareValues& values,
               fmt::format("share '{}' {}{}", values.name, (*share)["trouble"].text_or_empty(),
                           undone ? ". The share is not made, and the volume is as it was" : "")));
   }
+  if (const int64_t node = (*share)["node"].integer_or_zero();
+      state == "served" && values.to.value_or(0) != 0 && std::cmp_not_equal(node, *values.to))
+    return remote.failed(Error(
+        Code::refused,
+        fmt::format("node {} has not kept share '{}', and node {} serves it: the log of sp-nfs on "
+                    "node {} says why",
+                    *values.to, values.name, node, *values.to)));
   if (remote.output.format != cli::Format::table) return remote.print(*share, share_columns);
   if (state == "served")
     fmt::print("share {} is served by node {}\n", values.name, (*share)["node"].text_or_empty());
@@ -65,8 +73,8 @@ int tell_when_served(cli::Remote& remote, const ShareValues& values,
 Result<api::Value> set_room_wait(cli::Remote& remote, const ShareValues& values) {
   SP_TRY(api::Value described, remote.get(values.call("SpShareDescribe")));
   const std::string value = values.wait_for_room == "forever" ? "" : values.wait_for_room;
-  SP_CHECK(remote.everywhere().send(api::VolumeUpdate{
-      .volume = described["volume"].text_or_empty(), .tags = {{client::share_wait_tag, value}}}));
+  SP_CHECK(remote.everywhere().send(api::VolumeUpdate{.volume = described["volume"].text_or_empty(),
+                                                      .tags = {{client::share_wait_tag, value}}}));
   return described;
 }
 

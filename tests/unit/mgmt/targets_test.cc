@@ -163,6 +163,33 @@ TEST_CASE("an export is answered when its owner serves it, and holds up nobody m
   CHECK(mentions(**never, R"("owner":"2.1","node":2,"serving":false)"));
 }
 
+TEST_CASE("a move is refused if the service finds that it cannot open its portal") {
+  TargetBench bench;
+  bench.member.row.cluster.feature_level = map::level_of_reach;
+  bench.add_group("iscsi");
+  bench.post("SpTargetExport", "{'volumes':['beta'],'allHosts':true}");
+  bench.post("SpTargetMove/beta", "{'node':1}");
+  const auto pins = bench.member.row.buckets;
+  const ClientId second = map::target_client(map::Protocol::iscsi, 2);
+  bench.news[second].troubles = {{"its port is taken"}};
+  const auto answer = bench.start("POST", "SpTargetMove/beta", R"({"node":2})");
+  bench.world.run_for(2s);
+  SUBCASE("the export goes back") {
+    REQUIRE(apply_really(bench.member.row, map::NoteReach{second, 7, "10.2.0.2:3260"}).ok());
+    bench.member.changed();
+    bench.world.run_for(1s);
+    REQUIRE(answer->has_value());
+    CHECK(mentions(**answer, "cannot move to iscsi 2.1: its port is taken"));
+    for (const auto& [name, bucket] : pins)
+      CHECK(bench.member.row.buckets.at(name).pairs == bucket.pairs);
+  }
+  SUBCASE("the trouble moves nothing") {
+    bench.world.run_for(4s);
+    REQUIRE(answer->has_value());
+    CHECK(mentions(**answer, R"("owner":"2.1","node":2,"serving":true)"));
+  }
+}
+
 TEST_CASE("an export of several volumes stops at the first refusal, and says what was done") {
   TargetBench bench;
   bench.add_group("iscsi");
