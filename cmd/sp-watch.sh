@@ -276,10 +276,16 @@ run() { # part, argument...
 }
 
 # --- configure ---------------------------------------------------------------------------------------
+is_url() { # text
+  local LC_ALL=C letters='^https?://[][A-Za-z0-9._~:/?#@!$&()*+,;=%-]+$'
+  local parts='^https?://([^/?#]*@)?([^][:/?#@]+|\[[^]/?#]+\])(:([1-9][0-9]{0,4}))?([/?#]|$)'
+  [[ $1 =~ $letters && $1 =~ $parts && ${BASH_REMATCH[4]:-1} -le 65535 ]]
+}
+
 # Alertmanager takes addresses for templates, so they have none of the letters that mean something there.
 check_delivery() {
   local address letters="[A-Za-z0-9._%+=/~!#&*?^'-]" host='([A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?|\[[0-9A-Fa-f:.]+\])'
-  local LC_ALL=C url='^https?://[][A-Za-z0-9._~:/?#@!$&()*+,;=%-]+$'
+  local LC_ALL=C url='a URL begins with https:// or http:// and a host, and a port is from 1 to 65535'
   for address in "${mail[@]}" ${from:+"$from"}; do
     [[ $address =~ ^$letters+@$host$ ]] || fail 2 "'$address' is no mail address: write one like ops@example.org, and --mail again for another"
   done
@@ -287,15 +293,15 @@ check_delivery() {
   [ "${#mail[@]}" -gt 0 ] || [ -z "$smtp$from" ] || fail 2 "--smtp and --from need --mail ADDRESS"
   [ -z "$smtp" ] || [[ $smtp =~ ^$host:[1-9][0-9]{0,4}$ && ${smtp##*:} -le 65535 ]] ||
     fail 2 "'$smtp' is no mail server: write HOST:PORT, as in localhost:25"
-  [ -z "$watchdog" ] || [[ $watchdog =~ $url ]] || fail 2 "'$watchdog' is no URL: it begins with https:// or http://"
+  [ -z "$watchdog" ] || is_url "$watchdog" || fail 2 "'$watchdog' is no URL: $url"
   [ -z "$forget" ] || [ -z "$smtp$slack_file$pager_file$watchdog" ] || fail 2 "--no-delivery goes with no place for alarms"
   if [ -n "$slack_file" ]; then
     read_secret_file "$slack_file" 4096
     slack_url=$secret_text
-    [[ $slack_url =~ $url ]] || fail 2 "$slack_file is to hold the URL of the hook and nothing else"
+    is_url "$slack_url" || fail 2 "$slack_file is to hold the URL of the hook and nothing else: $url"
   fi
   [ -z "$pager_api" ] || [ "$pager_kind" != webhook ] || fail 2 "--pager-api-url needs --pagerduty-key-file or --opsgenie-key-file"
-  [ -z "$pager_api" ] || [[ $pager_api =~ $url ]] || fail 2 "'$pager_api' is no URL: it begins with https:// or http://"
+  [ -z "$pager_api" ] || is_url "$pager_api" || fail 2 "'$pager_api' is no URL: $url"
   [ -n "$pager_file" ] || return 0
   read_secret_file "$pager_file" 4096
   if [ "$pager_kind" != webhook ]; then
@@ -306,7 +312,7 @@ check_delivery() {
   fi
   [[ ! $secret_text =~ ^https://(events(\.eu)?\.pagerduty\.com/v2|api(\.eu)?\.opsgenie\.com/v2)/ ]] ||
     fail 2 "that address takes no webhook: give the key with --pagerduty-key-file or --opsgenie-key-file"
-  [[ $secret_text =~ $url ]] || fail 2 "$pager_file is to hold the URL of the hook and nothing else"
+  is_url "$secret_text" || fail 2 "$pager_file is to hold the URL of the hook and nothing else: $url"
   # Alertmanager logs the URL when a call fails. sp-setup --report removes what follows the first slash.
   pager_url=$(sed -E 's#^(https?://[^/?]*)\?#\1/?#' <<<"$secret_text")
 }
@@ -462,7 +468,7 @@ attempts() { # email|slack|webhook|pagerduty|opsgenie
 
 raise_trial() { # name, id, seconds until its end
   jq -n --arg alertname "$1" --arg cluster "$cluster" --arg trial "$2" --argjson seconds "$3" '[{labels: {$alertname, severity: "info", $cluster, $trial},
-    annotations: {summary: "a trial of sp-watch: alarms reach you", fix: "nothing"}, endsAt: (now + $seconds | todate)}]' |
+    annotations: {summary: "a trial of sp-watch: alarms reach you", fix: "nothing"}, startsAt: (now | todate), endsAt: (now + $seconds | todate)}]' |
     get_part -H 'Content-Type: application/json' --data-binary @- "http://$alertmanager/api/v2/alerts" >/dev/null || fail 7 "$silent"
 }
 await_delivery() { # way, messages
@@ -594,8 +600,8 @@ while [ $# -gt 0 ]; do
       shift
       ;;
     --no-delivery) forget=1 ;;
-    --password) protect=yes ;;
-    --no-password) protect=no ;;
+    --password) [ "$protect" != no ] || fail 2 "--password contradicts --no-password"; protect=yes ;;
+    --no-password) [ "$protect" != yes ] || fail 2 "--no-password contradicts --password"; protect=no ;;
     --stat-only) stat_only=1 ;;
     --no-send) no_send=1 ;;
     --send-only) send_only=1 ;;

@@ -27,7 +27,9 @@ watch() { "$SP_SOURCE/cmd/sp-watch.sh" "$@"; }
   done
   for line in '' 'configure --mail a@b' 'configure --smtp h:25' 'configure --mail a@b --smtp h' 'configure --mail a@b --smtp h:65536' \
     'configure --mail' 'configure --watchdog-url ftp://h' 'status --mail a@b --smtp h:25' 'enable --stat-only --no-delivery' \
-    'configure --no-delivery --mail a@b --smtp h:25' 'enable disable' 'run' 'run hour' -x; do
+    'configure --no-delivery --mail a@b --smtp h:25' 'enable disable' 'run' 'run hour' -x \
+    'configure --password --no-password' 'configure --no-password --password' 'configure --watchdog-url http://h:0' \
+    'configure --watchdog-url http://:80/a' 'configure --watchdog-url http://h:x'; do
     # shellcheck disable=SC2086
     run watch $line
     assert_failure 2
@@ -65,7 +67,30 @@ watch() { "$SP_SOURCE/cmd/sp-watch.sh" "$@"; }
   assert_failure 2
   run watch configure --slack-url-file none
   assert_failure 3
+  echo 'http://me:1@[::1]:65536/a:1' >port
+  for option in --slack-url-file --pager-url-file; do
+    run watch configure $option port
+    assert_failure 2
+    assert_output --partial 'a port is from 1 to 65535'
+  done
   assert_equal "$(cat watch/slack-url)" http://127.0.0.1:1/hook/T0
+  echo 'http://me:99999@[::1]:65535/a:99999' >port
+  watch configure --pager-url-file port --password --password
+}
+
+@test "a trial alarm begins at once" {
+  echo http://127.0.0.1:1/hook >url
+  watch configure --slack-url-file url
+  cat >bin/curl <<'END'
+#!/bin/sh
+case $* in
+  */alerts) cat >alerts ;;
+  *) [ ! -e alerts ] || echo 'alertmanager_notification_requests_total{integration="slack"} 1' ;;
+esac
+END
+  chmod +x bin/curl
+  watch trial
+  jq -e '.[0].startsAt | fromdate <= now' alerts
 }
 
 @test "a run without places keeps the configuration, and --no-delivery forgets them" {
