@@ -74,7 +74,8 @@ token=$(grep -o -- '--resume [^ ]*' "$dir/errors" | cut -d' ' -f2)
 [ "$(there sp-snap receive late@two --token)" = "$token" ] || fail "the token is not what was said"
 expect 3 there sp-snap show late@two
 # Nobody else changes what has arrived.
-expect 5 there sp-volume resize late.two.receiving 4M --yes
+for size in 4M 1G; do expect 5 there sp-volume resize late.two.receiving $size --yes; done
+expect 5 there sp-volume freeze late.two.receiving
 there sp-snap create late.two.receiving@look >/dev/null
 expect 5 there sp-snap rollback late.two.receiving late.two.receiving@look --yes
 there sp-snap delete late.two.receiving@look --yes >/dev/null

@@ -157,6 +157,7 @@ Reply snapshot_update(Context& context, SnapshotUpdate request, Fields& faults) 
 Result<map::FreezeVolume> freeze_command(Context& context, const VolumeFreeze& request,
                                          Fields& faults) {
   SP_TRY(const map::Volume* volume, context.volume(request.volume));
+  SP_CHECK(map::check_not_being_received(*volume));
   map::FreezeVolume command{.volume = volume->id, .opened_ms = context.time_ms()};
   command.delete_at_s =
       permitted_date(context, delete_date_of(context, request.expiry, faults).value_or(0));

@@ -15,6 +15,7 @@
 #include "mgmt/planning/settings.h"
 #include "mgmt/planning/target_views.h"
 #include "mgmt/requests/context.h"
+#include "mgmt/requests/in_use.h"
 #include "mgmt/requests/moving.h"
 #include "mgmt/requests/permits.h"
 #include "mgmt/requests/space_check.h"
@@ -251,8 +252,9 @@ Status check_may_shrink(const map::Map& map, VolumeId volume) {
 }
 
 // The token of an unfinished volume counts as proof of its content. A receiver sets the size before
-// it writes.
-Status check_token_stays_true(const map::Volume& volume, const map::UpdateVolume& update) {
+// it attaches the volume.
+Status check_token_stays_true(const map::Map& map, const map::Volume& volume,
+                              const map::UpdateVolume& update) {
   const auto token = replicate::Token::parse(tag_of(volume, map::token_tag));
   if (!token.ok()) {
     const auto given = update.tags.find(map::token_tag);
@@ -267,8 +269,11 @@ Status check_token_stays_true(const map::Volume& volume, const map::UpdateVolume
                  "the volume may have changed since a transfer has filled it, so the transfer "
                  "cannot continue in it: choose another name");
   }
-  const bool shrinks = update.size_bytes.value_or(UINT64_MAX) < volume.size_bytes;
-  return shrinks && token->offset != 0 ? check_not_being_received(volume) : Status();
+  const bool resizes = update.size_bytes.value_or(volume.size_bytes) != volume.size_bytes;
+  const map::Attachment* const user = user_of(map, volume.id);
+  const bool has_begun =
+      token->offset != 0 || (user != nullptr && user->rights == map::Rights::read_write);
+  return resizes && has_begun ? check_not_being_received(volume) : Status();
 }
 
 Reply volume_update(Context& context, VolumeUpdate request, Fields& faults) {
@@ -291,7 +296,7 @@ Reply volume_update(Context& context, VolumeUpdate request, Fields& faults) {
   }
   if (!request.limits.empty()) update.limits = request.limits.on(volume->limits);
   SP_CO_CHECK(faults.finish());
-  SP_CO_CHECK(check_token_stays_true(*volume, update));
+  SP_CO_CHECK(check_token_stays_true(map, *volume, update));
   follow_owner_of_machine(map, update);
   if (update.size_bytes.value_or(UINT64_MAX) < volume->size_bytes)
     SP_CO_CHECK(check_may_shrink(map, volume->id));
@@ -304,7 +309,11 @@ Reply volume_update(Context& context, VolumeUpdate request, Fields& faults) {
                                         target));
     SP_AWAIT_RETURN(update_and_move(context, update, target, request.force));
   }
-  if (update.size_bytes || update.limits) SP_AWAIT_RETURN(context.commit_and_confirm(update));
+  // The other site of a plan takes the answer for the end of all writes.
+  const bool closes_gate =
+      map::gate_of(map.cluster, {.id = volume->id, .tags = update.tags}).gate == map::Gate::closed;
+  if (update.size_bytes || update.limits || closes_gate)
+    SP_AWAIT_RETURN(context.commit_and_confirm(update));
   SP_AWAIT_RETURN(context.commit(update));
 }
 
