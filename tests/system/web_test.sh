@@ -61,7 +61,7 @@ screen 1280 800 light
 visit "$(page_of "$home")/"
 shows 'document.activeElement.id === "token"'
 token=not-the-token sign_in
-shows 'text("#complaint").includes("does not accept this token") && !one("#health") && !sessionStorage.token'
+shows 'text("#complaint").includes("does not accept this token: it is mistyped") && !one("#health") && !sessionStorage.token'
 picture token
 console_is_quiet 'status of 401'
 sign_in

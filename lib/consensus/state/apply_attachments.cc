@@ -98,11 +98,16 @@ Status check_exclusive(const Draft& draft, const Reassignment& change) {
         contains(change.detach, row.client))
       continue;
     const std::string client = "client " + std::to_string(row.client);
+    const auto service = draft.map().services.find(draft.map().service_of(row.client));
+    const bool is_down = service == draft.map().services.end() || !service->second.up;
+    const char* const advice = is_down        ? ", which is down; start it, or use force"
+                               : row.leaves() ? "; wait, or use force"
+                                              : "; detach it there, or use force";
     if (row.leaves())
-      return Error(Code::transient, who(draft, change.volume) + " is still being detached from " +
-                                        client + "; wait, or use force");
-    return Error(Code::refused, who(draft, change.volume) + " is attached read-write at " + client +
-                                    "; detach it there, or use force");
+      return Error(Code::transient,
+                   who(draft, change.volume) + " is still being detached from " + client + advice);
+    return Error(Code::refused,
+                 who(draft, change.volume) + " is attached read-write at " + client + advice);
   }
   return {};
 }

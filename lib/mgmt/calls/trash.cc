@@ -89,6 +89,18 @@ Result<const map::Trashed*> find_deleted(const Context& context, std::string_vie
                                : ". If it was in another member, name that with --in"));
 }
 
+// For a name that is not in the trash. The caller may have undeleted it before.
+Status check_is_not_alive(Context& context, const std::string& name, Kind kind) {
+  const map::Map& map = context.map();
+  const map::Volume* const row = find_any_row(map, context.volume_names(), name);
+  if (row == nullptr || !is_shown(map, row->id) || !context.sees(row->id)) return {};
+  const bool snapshot = map::is_snapshot(map, row->id);
+  if (kind != Kind::any && snapshot != (kind == Kind::snapshot)) return {};
+  return Error(Code::not_found,
+               fmt::format("'{}' is not in the trash: it exists, as {} '{}'", name,
+                           snapshot ? "snapshot" : "volume", shown_name(map, *row)));
+}
+
 // A plan that is removed does not reach into the trash. Nothing would ever open its gate again.
 map::UpdateVolume removal_of_old_gates(const map::Map& map, VolumeId id) {
   map::UpdateVolume update{.volume = id};
@@ -111,6 +123,8 @@ Reply volume_undelete(Context& context, SpVolumeUndelete request, Fields& faults
   const bool is_snapshot = found.ok() && map::is_snapshot(context.map(), (*found)->volume);
   if (request.name) faults.name("name", is_snapshot ? NameKind::snapshot : NameKind::volume);
   SP_CO_CHECK(faults.finish());
+  if (!found.ok() && found.error().code() == Code::not_found)
+    SP_CO_CHECK(check_is_not_alive(context, request.volume, kind));
   SP_CO_CHECK(found);
   const VolumeId id = (*found)->volume;
   const std::string old_name = text_of(context.map(), id, (*found)->name);

@@ -50,7 +50,9 @@ export async function ask(call, json, { post, patience = 40, token = session.tok
     clearTimeout(timer);
   }
   if ('data' in answer) return answer.data;
-  throw Object.assign(new Error(answer.error?.descr ?? 'the answer is not of the API'), { name: answer.error?.name });
+  // The API tells programs how to send a token, which the page has done.
+  const why = answer.error?.descr?.replace(/^the request carries no valid token.*/, 'it is mistyped, or of another cluster');
+  throw Object.assign(new Error(why ?? 'the answer is not of the API'), { name: answer.error?.name });
 }
 
 // A change. As the commands do, it is repeated while the cluster says that it has done nothing yet.

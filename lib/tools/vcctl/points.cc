@@ -14,6 +14,7 @@
 #include "backup/volumecare/standing.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/limits.h"
+#include "platform/base/reason.h"
 #include "tools/vcctl/guarded_hooks.h"
 #include "tools/vcctl/verbs.h"
 
@@ -78,6 +79,23 @@ Result<std::string> hold_tag(const std::string& reason) {
 }
 
 // Under the lock, since a run that has looked already would not see the tag.
+// Does `work` under the lock. Only the role admin may take that, and others get `otherwise`.
+Status locked_or(Cluster& cluster, const Values& v, const std::function<Status()>& work,
+                 const std::function<Status()>& otherwise) {
+  if (v.dry_run) return work();
+  bool has_begun = false;
+  const Status status = cluster.locked([&] {
+    has_begun = true;
+    return work();
+  });
+  return !has_begun && status.error().reason() == Reason::forbidden ? otherwise() : status;
+}
+
+Status needs_admin(std::string_view deed) {
+  return Error(Code::not_authorised,
+               fmt::format("only a token of the role admin may {} a recovery point", deed));
+}
+
 Status set_hold(Cluster& cluster, const Values& v, const std::string& value) {
   const auto work = [&]() -> Status {
     SP_TRY(const Chosen chosen, choose(cluster, v));
@@ -94,7 +112,9 @@ Status set_hold(Cluster& cluster, const Values& v, const std::string& value) {
          {value.empty() ? "released" : "held", chosen.point->time_s, chosen.point->slot});
     return {};
   };
-  return v.dry_run ? work() : cluster.locked(work);
+  // A hold is safe without the lock, because the cluster refuses to delete a part of a held point.
+  return locked_or(cluster, v, work,
+                   [&] { return value.empty() ? needs_admin("release") : work(); });
 }
 
 // Under the lock, or a run would take the machine for one that was left frozen.
@@ -240,12 +260,12 @@ Status revert(Cluster& cluster, const Values& v) {
          {"is back", chosen.point->time_s, chosen.point->slot, names, done.before, done.created});
     return {};
   };
-  return v.dry_run ? work() : cluster.locked(work);
+  return locked_or(cluster, v, work, [] { return needs_admin("revert a machine to"); });
 }
 
 Status forget(Cluster& cluster, const Values& v) {
   const auto work = [&] { return forget_points(cluster, v); };
-  return v.dry_run ? work() : cluster.locked(work);
+  return locked_or(cluster, v, work, [] { return needs_admin("delete"); });
 }
 
 Status clone(Cluster& cluster, const Values& v) {

@@ -431,7 +431,7 @@ TEST_CASE("one client writes at a time, unless several are asked for at once or 
   world.refused(AttachmentReady{1, 1, first + 1, "d"}, Code::stale, "replaced");
   world.refused(AttachmentReady{1, 2, first, "d"}, Code::not_found, "not attached");
   world.done(AttachmentReady{1, 1, first, "/dev/storpool/v"});
-  world.refused(reassign(1, {2}), Code::refused, "client 1");
+  world.refused(reassign(1, {2}), Code::refused, "client 1, which is down; start it");
   world.done(reassign(1, {2}, {1}));
   CHECK(world.map().attachment(1, 1)->state == AttachmentState::detaching);
   world.refused(AttachmentReady{1, 1, first, "d"}, Code::stale, "being detached");
