@@ -254,7 +254,7 @@ Status Drill::lost_log_pages() {
   for (size_t i = 0; i < 3; ++i) end_server(disks_[i]);
   if (earlier) earlier->put_back(media);
   SP_CHECK(recover(needs_acceptance));
-  if (can_demote) SP_CHECK(damage_busy_logs());
+  SP_CHECK(damage_busy_logs());
   return read_from_each_copy();
 }
 
