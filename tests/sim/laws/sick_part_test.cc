@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "platform/base/units.h"
+#include "sim/actor/adviser.h"
 #include "sim/laws/troubles.h"
 
 namespace sp::sim::laws {
@@ -16,6 +17,7 @@ constexpr auto sick_measured = std::chrono::seconds(30);
 constexpr auto sick_after_measuring = std::chrono::seconds(12);  // to check the status
 constexpr auto sick_moment = std::chrono::seconds(4);
 constexpr auto sick_wait_max = std::chrono::seconds(10);  // the promise of sp-guarantees(7)
+constexpr auto sick_advice_repeated_after = std::chrono::minutes(1);
 constexpr double sick_share_least = 0.75;
 
 struct Rates {
@@ -104,13 +106,13 @@ struct SickCase {
     return trouble.name.starts_with("link") && !finding.code.starts_with("DISK-ERRORS");
   }
 
+  // A drive that has failed its tests needs the command that its finding names.
   Status check_return() const {
-    const auto is_back = [this](const Health& health) {
+    Adviser adviser(one.cluster, sick_advice_repeated_after, false);
+    const auto is_back = [&](const Health& health) {
       if (new_warnings(before, health).empty()) return true;
-      return trouble.kind == Trouble::Kind::for_good &&
-             std::ranges::any_of(health.findings, [](const Finding& finding) {
-               return finding.severity != "note" && finding.text.find("sp-") != std::string::npos;
-             });
+      if (trouble.kind == Trouble::Kind::for_good) adviser.tend();
+      return false;
     };
     return one.await_health("ten minutes after the trouble", is_back, std::chrono::minutes(10));
   }
