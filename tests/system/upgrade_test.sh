@@ -87,10 +87,10 @@ is_whole() { # when
 # What is read without a cluster: the disks, their copies of the state, the saved state.
 check_stopped() {
   local place
-  for place in "${disks[@]}"; do check_disk "$place" || fail "$place is taken for damaged"; done
+  for place in "${disks[@]}"; do with_journal "$place" sp-disk-check >"$dir/check.log" || fail "$place is taken for damaged"; done
   [ -e "$kept/saved-state" ] || return 0
   for place in "${disks[@]}" "$kept/saved-state"; do
-    sp-state show "$place" >"$dir/state.log" || fail "the state in $place cannot be read"
+    with_journal "$place" sp-state show >"$dir/state.log" || fail "the state in $place cannot be read"
     grep -q striped "$dir/state.log" || fail "the state in $place lacks a volume"
   done
 }
@@ -168,11 +168,10 @@ raise_under_load() {
   cluster stop all
 }
 
-# The last server is down, so its disk is not raised whenever the kill comes. The kill comes as soon as one superblock has changed.
+# The last node is down, so its disk is not raised whenever the kill comes. The kill comes as soon as one superblock has changed.
 start_and_kill() {
   local deadline=$((SECONDS + 120)) node
-  cluster start all --only beacon
-  for ((node = 1; node < ${#disks[@]}; ++node)); do cluster start "$node" --only serve; done
+  for ((node = 1; node < ${#disks[@]}; ++node)); do cluster start "$node"; done
   while [ "$(minors "${disks[@]}")" = "$old_minor" ]; do [ "$SECONDS" -lt "$deadline" ] || fail "no disk is raised"; done
   cluster kill all
   [ "$(minors "${disks[@]}")" = "$old_minor $newest_minor" ] || fail "the kill has not met disks of both formats"

@@ -49,10 +49,11 @@ unpack() { # archive
   old_minor=$(minors "${disks[@]}")
 }
 
-check_disk() { # disk, options of sp-disk-check...
-  local journal=$kept/journal${1##*/} options=("${@:2}")
-  [ ! -e "$journal" ] || options+=(--journal "$journal")
-  sp-disk-check "${options[@]}" "$1" >"$dir/check.log"
+# A disk knows its journal by the path that it had before it was unpacked.
+with_journal() { # disk, command...
+  local journal=$kept/journal${1##*/} options=()
+  [ ! -e "$journal" ] || options=(--journal "$journal")
+  "${@:2}" "${options[@]}" "$1"
 }
 
 # What copies and parity say of each other, and what the disks hold. Stops the cluster.
@@ -60,7 +61,7 @@ check_and_stop() { # options of sp-disk-check...
   local disk
   looks=20 wait_for 'sp-compare --json >"$dir/compare.log"' # copies differ for a moment while they are given back
   cluster stop all
-  for disk in "$dir"/cluster/disks/*; do check_disk "$disk" "$@" || fail "$disk is damaged"; done
+  for disk in "$dir"/cluster/disks/*; do with_journal "$disk" sp-disk-check "$@" >"$dir/check.log" || fail "$disk is damaged"; done
 }
 
 # --- the load ---------------------------------------------------------------------------------------
