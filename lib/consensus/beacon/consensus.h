@@ -157,8 +157,8 @@ class Consensus {
   bool moving_away_ = false;
   bool database_behind_ = false;
   io::Instant database_next_{INT64_MIN};
-  std::unique_ptr<io::Disk> formatting_;
   std::optional<OldStateCopies> old_state_;  // the last work on them
+  std::unique_ptr<io::Disk> formatting_;
 };
 
 }  // namespace sp::beacon

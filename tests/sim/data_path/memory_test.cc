@@ -270,13 +270,16 @@ TEST_CASE("a lone copy waits for fences from before its start, unless it heard o
     Rig rig(quiet());
     REQUIRE(rig.write(1, 11).ok());
     attach_anew(rig, false);
-    for (const size_t server : {0, 1, 2}) rig.end_server(rig.servers[server], Death::process);
-    rig.world.run_for(milliseconds(500));
-    for (const size_t server : {0, 2}) rig.start_server(rig.servers[server]);
-    rig.world.run_for(seconds(2));
-    rig.start_server(rig.servers[1]);
+    rig.world.run_for(seconds(2));  // stores note their decisions lazily
     const auto& row = rig.control.map().sets.begin()->second;
-    REQUIRE(rig.world.run_until([&] { return row.acting.size() == 3; }, seconds(30)));
+    const uint32_t epoch = row.epoch;
+    for (ServerProcess& server : rig.servers) rig.end_server(server, Death::process);
+    for (ServerProcess& server : rig.servers) rig.start_server(server);
+    // The primary tells its copies only after it has seen this row.
+    const auto is_back = [&] {
+      return row.epoch > epoch && row.activated && row.acting.size() == 3;
+    };
+    REQUIRE(rig.world.run_until(is_back, seconds(30)));
     if (has_heard) rig.world.run_for(milliseconds(500));
     leave_second_alone(rig);
     OpenRead read(rig, 1, 0);
