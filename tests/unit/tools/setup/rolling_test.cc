@@ -8,7 +8,7 @@ namespace {
 
 ClusterView running_cluster() {
   ClusterView view;
-  view.summary.cluster = {true, 9, 1000, NodeId{1}};
+  view.summary.cluster = {11, 1000, NodeId{1}};
   view.nodes = {{"1", {1, "a", "[fd00::1]:4700", "up", "", true, 0}},
                 {"2", {2, "b", "[fd00::2]:4700", "up", "", true, 0}},
                 {"3", {3, "x", "[fd00::3]:4700", "removed", "", false, 0}},
