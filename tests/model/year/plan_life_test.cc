@@ -93,13 +93,14 @@ TEST_CASE("a switch is refused while a copy at the other site is known to be bad
 }
 
 TEST_CASE("a switch is refused while a volume moves to another member") {
-  TwoSites sites("volume:db");
+  TwoSites sites("volume:web");
   sites.create(sites.berlin, "db");
   ModelCluster& berlin = sites.berlin.cluster;
   const mgmt::DepartureWish wish{berlin.map().find_volume("db")->id,
                                  sites.potsdam.cluster.map().cluster.id, "all"};
   const map::Departure move = mgmt::plan_departure(berlin.core(), wish, "", berlin.usage())->row;
   REQUIRE_EQ(trouble(berlin.apply(map::BeginDeparture{move})), "");
+  sites.set_plan("shop", "volume:db");  // a volume of a plan begins no move
   REQUIRE(fails_with(sites.switch_to(sites.rome, sites.berlin), "db is being moved to another"));
   CHECK(sites.read(sites.berlin, "db") == 1);
   REQUIRE_EQ(trouble(berlin.apply(map::CancelDeparture{move.id})), "");
