@@ -111,9 +111,7 @@ TEST_CASE("the effective configuration reads back as itself") {
   const auto again = parse_config(shown, "sp.toml");
   REQUIRE_MESSAGE(again.ok(), shown);
   CHECK(show_config(*again) == shown);
-  for (const char* refused_by_0_1_0 : {"block_devices", "block_poll", "vhost_dir", "direct_writes",
-                                       "spin", "sums_memory", "reactor"})
-    CHECK_FALSE(contains(shown, refused_by_0_1_0));
+  for (const char* key : {"block_devices", "vhost_dir", "[audit]"}) CHECK(contains(shown, key));
   CHECK(contains(shown, "port = 4711"));
   CHECK(contains(shown, "table_memory = \"67108864\""));
 }
