@@ -245,6 +245,8 @@ inline void add_of_beacons(std::vector<Sample>& to) {
       NodeReportsReply{false, Code::unreachable, "no leader", true, service_reports()});
   add(to, T::node_refused, RegisterRefused{"twice"});
   add(to, T::node_copy_note, CopyNote{66, 65, 7, CopyPhase::done});
+  add(to, T::node_survey, LinkSurvey{1, {{server, "10.0.0.1:4701"}}});
+  add(to, T::node_survey_row, LinkRow{1, {{server, 8, 3, 40}}});
 }
 
 inline void add_of_management(std::vector<Sample>& to) {
