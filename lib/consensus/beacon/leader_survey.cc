@@ -21,6 +21,17 @@ constexpr auto slow_round_from = 100ms;
 constexpr auto heard_lately = 300ms;
 constexpr auto complaint_counts_for = 1s;
 
+// To some peer.
+bool has_only_lossy_ways(const wire::NetworkNews& news) {
+  map::NodeMask lossy = 0, good = 0;
+  for (const wire::WayNews& way : news.ways) {
+    if (way.state == wire::WayState::good) good |= mask_of(way.peer);
+    if (way.state == wire::WayState::loss || way.state == wire::WayState::flaps)
+      lossy |= mask_of(way.peer);
+  }
+  return (lossy & ~good) != 0;
+}
+
 }  // namespace
 
 map::NodeMask Leader::heard_nodes(io::Duration within) const {
@@ -86,7 +97,7 @@ bool Leader::awaits_survey(const Held& held, map::NodeMask nodes, io::Duration s
   return true;
 }
 
-// A slow round, or two beacons that miss each other, are early signs.
+// Early signs are a slow round, and beacons that miss each other or lose packets.
 bool Leader::suspects_links() const {
   const io::Instant now = host_.clock.now();
   if (round_tag_ != 0 && round_index_ == 0 && now - round_started_ > slow_round_from) return true;
@@ -98,7 +109,8 @@ bool Leader::suspects_links() const {
   }
   storage &= heard_nodes(heard_lately);
   return std::ranges::any_of(map::nodes_of(storage), [&](NodeId node) {
-    return (storage & ~nodes_.at(node).hears & ~mask_of(node)) != 0;
+    const NodeWatch& watch = nodes_.at(node);
+    return (storage & ~watch.hears & ~mask_of(node)) != 0 || has_only_lossy_ways(watch.networks);
   });
 }
 
