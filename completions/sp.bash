@@ -58,7 +58,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-disk-check ") printf '%s\n' --digest --exact '--format=table|tsv|json' --help '--journal=PATH' --json '--locate=VOLUME:OBJECT:BLOCK' --no-data --no-header '--recovery-key=FILE' --summary --version --without-journal ;;
     "sp-disk-init ") printf '%s\n' --as-journal '--cluster=ID' '--config=PATH' --dry-run --encrypt --exact '--force-overwrite=NAME' '--format=table|tsv|json' --help '--id=N' '--journal=PATH' --json --list --no-header '--node=N' '--parts=N' '--recovery-public-key=TEXT' --show-config '--size=SIZE' --sparse --version ;;
     "sp-disk-read ") printf '%s\n' --deleted --exact '--format=table|tsv|json' --help '--journal=PATH' --json --list '--map=PATH' --no-header --outdated '--recovery-key=FILE' '--size=SIZE' --skip-damaged --version --without-journal ;;
-    "sp-disk-scan ") printf '%s\n' --exact '--format=table|tsv|json' --help '--journal=PATH' --json --no-header '--recovery-key=FILE' --toml --version --without-journal ;;
+    "sp-disk-scan ") printf '%s\n' --exact '--format=table|tsv|json' --help '--journal=PATH' --journals --json --no-header '--recovery-key=FILE' --toml --version --without-journal ;;
     "sp-dr ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-dr list") printf '%s\n' --help ;;
     "sp-dr show") printf '%s\n' --help ;;

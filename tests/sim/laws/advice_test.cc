@@ -23,28 +23,34 @@ constexpr auto advice_limit = std::chrono::seconds(90);
 // So long that a later record proves the last write, and too short for a batch of the journal.
 constexpr auto wreck_quiet_time = std::chrono::milliseconds(300);
 constexpr uint64_t wreck_blocks = 24, wreck_objects = 2, wreck_last_writes = 4;
-constexpr uint32_t wreck_copies_all = 3;
 
 struct Wrecking {
   const Region& region;
   bool is_lost = false;
   uint32_t copies = 0;
-  bool crashes = false;
+  bool crashes = false, is_coded = false;
 
+  uint32_t nodes() const { return is_coded ? 4 : 3; }
+  bool is_on_all() const { return copies == 3; }
+  uint32_t disks() const { return is_on_all() ? nodes() : copies; }
   std::string name() const {
     constexpr std::array on = {"one copy", "two copies", "all copies"};
-    return fmt::format("law 4: {}, {} on {}, after a {}", region.name, is_lost ? "lost" : "damaged",
-                       on.at(copies - 1), crashes ? "crash" : "clean stop");
+    return fmt::format("law 4: {}{}, {} on {}, after a {}", is_coded ? "coded, " : "", region.name,
+                       is_lost ? "lost" : "damaged", on.at(copies - 1),
+                       crashes ? "crash" : "clean stop");
   }
   ClusterSetup setup() const {
     ClusterSetup made = plain_setup();
     made.volumes = 0;
+    made.management = made.storage_nodes = nodes();
+    made.tuning.serve.codes_what_saves_nothing = true;
+    made.tuning.serve.walk_rest_least = made.tuning.serve.keeper_period = std::chrono::seconds(1);
     made.sets = wreck_objects;
     made.disk_slots = 1000;
     made.world.disk.unwritten_is_noise = false;
     made.tuning.serve.disk_haste = advice_haste;
     if (region.medium == Region::Medium::drive) return made;
-    made.hard_disks = 0b111;
+    made.hard_disks = 0b1111;
     made.journal_bytes = 4u << 20;
     return made;
   }
@@ -61,7 +67,7 @@ class WreckCase {
     advise();
     SP_CHECK(await_service());
     SP_CHECK(check_blocks());
-    if (wrecking_.copies < wreck_copies_all && !adviser_.losses().empty())
+    if (!wrecking_.is_on_all() && !adviser_.losses().empty())
       return broken("a loss was offered, although one copy is intact");
     SP_CHECK(write(0, wreck_blocks));
     SP_CHECK(await_service());
@@ -85,19 +91,35 @@ class WreckCase {
   }
 
   Status stop_servers(bool crash) {
-    const auto stopping = std::make_shared<uint32_t>(crash ? 0 : wreck_copies_all);
-    for (NodeId id = 1; id <= wreck_copies_all && !crash; ++id)
+    const auto stopping = std::make_shared<uint32_t>(crash ? 0 : wrecking_.nodes());
+    for (NodeId id = 1; id <= wrecking_.nodes() && !crash; ++id)
       cluster_.node(id).server->server->save_indexes([stopping](const Status&) { --*stopping; });
     if (!one_.advance()([&] { return *stopping == 0; }, advice_limit))
       return broken("a server does not stop");
-    for (NodeId id = 1; id <= wreck_copies_all; ++id)
+    for (NodeId id = 1; id <= wrecking_.nodes(); ++id)
       cluster_.end_server(cluster_.node(id),
                           crash ? Cluster::Death::power : Cluster::Death::process);
     return {};
   }
 
   void start_servers() {
-    for (NodeId id = 1; id <= wreck_copies_all; ++id) cluster_.start_server(cluster_.node(id));
+    for (NodeId id = 1; id <= wrecking_.nodes(); ++id) cluster_.start_server(cluster_.node(id));
+  }
+
+  // The last writes stay copies.
+  Status code() {
+    SP_CHECK(one_.post("SpTemplateErasure/work", R"({"scheme":"2+2","afterMs":100,"force":true})"));
+    const auto has_coded = [](const Cluster::Node& node) {
+      return node.server &&
+             std::ranges::any_of(node.server->server->make_report().news.coding.groups,
+                                 [](const auto& group) { return group.blocks_coded != 0; });
+    };
+    SP_CHECK(one_.await(
+        "nothing is coded", [&] { return std::ranges::any_of(cluster_.nodes, has_coded); },
+        advice_limit));
+    SP_CHECK(one_.wait(std::chrono::seconds(2)));
+    SP_CHECK(one_.post("SpTemplateErasure/work", R"({"rate":0,"force":true})"));
+    return {};
   }
 
   // After the restart, each region has been written.
@@ -110,6 +132,7 @@ class WreckCase {
     SP_CHECK(stop_servers(false));
     start_servers();
     SP_CHECK(write(0, wreck_blocks / 2));
+    if (wrecking_.is_coded) SP_CHECK(code());
     SP_CHECK(one_.wait(std::chrono::milliseconds(1500)));
     return one_.await(
         "the cluster does not settle", [this] { return cluster_.unsettled().empty(); },
@@ -120,7 +143,7 @@ class WreckCase {
     io::SimDisks& media = cluster_.world.disks();
     const Region& region = wrecking_.region;
     std::vector<Wreck> wrecks;
-    for (NodeId id = 1; id <= wrecking_.copies; ++id) {
+    for (NodeId id = 1; id <= wrecking_.disks(); ++id) {
       const Cluster::Node& node = cluster_.node(id);
       const std::string& drive = node.server->paths.front();
       wrecks.emplace_back(
@@ -178,8 +201,7 @@ class WreckCase {
           (*stamp == 0 || std::ranges::count(ever, *stamp) != 0))
         continue;
       if (stamp.ok()) return broken(fmt::format("block {} has other content, silently", block));
-      if (stamp.error().code() != Code::damaged || wrecking_.copies < wreck_copies_all)
-        return stamp.error();
+      if (stamp.error().code() != Code::damaged || !wrecking_.is_on_all()) return stamp.error();
       if (!was_given_up(block)) unnamed = fmt::format("block {} is lost, and not named", block);
     }
     if (unnamed.empty()) return {};
@@ -202,11 +224,13 @@ class WreckCase {
 TEST_CASE("law 4: the advice leads back from each wreck") {
   for (const Region& region : regions()) {
     for (const bool is_lost : {false, true}) {
-      for (uint32_t copies = 1; copies <= wreck_copies_all; ++copies) {
+      for (uint32_t copies = 1; copies <= 3; ++copies) {
         for (const bool crashes : {false, true}) {
-          const Wrecking wrecking{region, is_lost, copies, crashes};
-          judge(wrecking.name(), wrecking.setup(),
-                [&wrecking](Case& one) { return WreckCase(one, wrecking).run(); });
+          for (const bool is_coded : {false, true}) {
+            const Wrecking wrecking{region, is_lost, copies, crashes, is_coded};
+            judge(wrecking.name(), wrecking.setup(),
+                  [&wrecking](Case& one) { return WreckCase(one, wrecking).run(); });
+          }
         }
       }
     }
