@@ -114,12 +114,15 @@ TEST_CASE("no clear text stays in the journal of a disk that was encrypted in pl
   const DiskId disk = node.server->disks[0];
   rig.await([&] { return node.server->server->journal(disk)->is_in_use(); });
   const std::string path = cluster.journal_of(node, disk);
+  const auto first_superblock = [&] {
+    const Buffer first = Buffer::allocate(4096);
+    cluster.world.disks().peek(node.server->paths[0], 0, first.mutable_bytes());
+    return disk::decode_superblock(first.bytes()).value();
+  };
   const auto log_pages_in_clear = [&] {
     const Buffer all = Buffer::allocate(cluster.setup.journal_bytes);
     cluster.world.disks().peek(path, 0, all.mutable_bytes());
-    const Buffer first = Buffer::allocate(4096);
-    cluster.world.disks().peek(node.server->paths[0], 0, first.mutable_bytes());
-    const auto superblock = disk::decode_superblock(first.bytes()).value();
+    const disk::Superblock superblock = first_superblock();
     size_t found = 0;
     for (size_t at = 0; at < all.size(); at += 4096)
       found += store::open_log_page(all.bytes().subspan(at, 4096), superblock).ok() ? 1 : 0;
@@ -129,8 +132,12 @@ TEST_CASE("no clear text stays in the journal of a disk that was encrypted in pl
   cluster.stop_work();
   REQUIRE_EQ(rig.set_key(keys_of_rescue().recovery_keys[0]), "");
   REQUIRE_EQ(rig.post("SpEncryptionSet", R"({"all":true})"), "");
-  rig.await_all(&map::DiskEncryption::is_encrypted);
-  CHECK_GT(log_pages_in_clear(), 0);
+  size_t until_the_end = 0;
+  rig.await([&] {
+    if (first_superblock().keys.converting != 0) until_the_end = log_pages_in_clear();
+    return rig.count(&map::DiskEncryption::is_encrypted) == 3;
+  });
+  CHECK_GT(until_the_end, 0);
   rig.await([&] { return log_pages_in_clear() == 0; });
   rig.await([&] { return node.server->server->journal(disk)->is_in_use(); });
   rig.check_content();
