@@ -38,8 +38,8 @@ std::string_view severity_text(Severity severity);
 struct Cure {
   enum class Kind {
     repair,  // it risks no data
-    loss,    // it gives up data, or accepts stale data
-    choice,  // it ends or changes what an administrator has chosen
+    loss,    // it gives up data
+    choice,  // only an administrator can know whether it is wanted
   };
   Kind kind = Kind::repair;
   std::string command;  // "sp-disk retest 301"

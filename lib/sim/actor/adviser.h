@@ -30,7 +30,6 @@ class Adviser {
 
   uint32_t calls() const { return calls_; }  // that change something
   const std::vector<Loss>& losses() const { return losses_; }
-  const std::set<DiskId>& replaced() const { return replaced_; }
 
   std::set<std::string> passed_over;  // codes of findings
 

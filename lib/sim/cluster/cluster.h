@@ -183,7 +183,6 @@ class Cluster : public ClusterProcesses {
   std::array<wire::ClusterKey, limits::nodes_max + 1> keys_;  // by node
   std::vector<map::Node> rows_;  // of the sp.toml that all nodes have which were there at first
   DiskId disk_last_ = 0;
-  uint32_t journal_last_ = 0;
   io::SimHost* tools_ = nullptr;
   AgreementCheck agreement_;
   struct Session {

@@ -82,8 +82,8 @@ class Search : public std::enable_shared_from_this<Search> {
   int tries_ = 0;
   std::optional<Error> error_;
   Anchor anchor_;
-  std::unique_ptr<io::Disk> device_;
   std::shared_ptr<io::DiskCounts> counts_;
+  std::unique_ptr<io::Disk> device_;
 };
 
 // Reads the whole ring, since a record beyond the end may prove that the end is damage.

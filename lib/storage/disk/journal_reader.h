@@ -30,7 +30,7 @@ void find(io::Host& host, std::vector<std::string> paths, io::OpenOptions::Mode 
           std::function<Status(const Anchor&)> check, std::function<void(Result<Found>)> done);
 
 // All records from the tail on, for a disk whose journal is in use. Code::damaged: the journal
-// lacks records that were acknowledged, or is of another time than the disk.
+// lacks records that were acknowledged, or belongs to another state of the disk.
 void read_records(io::Disk& drive, const Superblock& superblock, const Found& journal,
                   std::function<void(Result<std::vector<Record>>)> done);
 

@@ -7,8 +7,7 @@
 #include <optional>
 
 #include "storage/disk/cipher_disk.h"
-#include "storage/disk/journal_reader.h"
-#include "storage/disk/journal_records.h"
+#include "storage/disk/journal_disk.h"
 #include "storage/disk/superblock.h"
 
 namespace sp::disk {

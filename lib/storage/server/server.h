@@ -19,7 +19,7 @@
 #include "platform/io/counted_disk.h"
 #include "platform/io/host.h"
 #include "storage/disk/cipher_disk.h"
-#include "storage/disk/journal_records.h"
+#include "storage/disk/journal_disk.h"
 #include "storage/disk/state_copy.h"
 #include "storage/serve/tuning.h"
 #include "storage/store/store.h"
