@@ -102,14 +102,16 @@ void find_sick(const map::Map& map, const std::vector<member::ServiceReport>& re
         sick[disk] = {"it answers far more slowly than the other copies, or fails again and again",
                       map::why_not_suspended(map, disk)};
   }
-  for (const auto& [disk, verdict] : sick)
+  for (const auto& [disk, verdict] : sick) {
+    // A refusal ends with advice for an administrator who wanted to eject the disk.
+    const std::string why = verdict.why_kept.substr(0, verdict.why_kept.find("; "));
     findings
         .warn(FindingCode::disk_errors,
               fmt::format("disk {} on node {} works badly: {}. {}", disk,
                           map.disks.at(disk).server.node, verdict.fault,
-                          verdict.why_kept.empty() ? "It is being taken out"
-                                                   : "It stays in use: " + verdict.why_kept))
+                          why.empty() ? "It is being taken out" : "It stays in use: " + why))
         .of_disk(disk);
+  }
 }
 
 }  // namespace

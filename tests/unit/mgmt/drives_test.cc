@@ -144,5 +144,6 @@ TEST_CASE("of many hot drives some are named, and a failing one comes first") {
       findings.ends_with("is hot: 80 C\nwarning DRIVE-HOT 6 drives in all are hot: run "
                          "sp-drive list on the nodes\n"));
   CHECK_EQ(std::ranges::count(findings, '\n'), 7);
-  CHECK_EQ(to_json(bench.data("GET", "SpStatus")["warnings"].elements().back()["disks"]), "[301]");
+  CHECK(bench.call("GET", "SpStatus").body.find(R"("DRIVE-HOT","nodes":[3],"disks":[301])") !=
+        std::string::npos);
 }
