@@ -125,7 +125,15 @@ void add_crowded_sets(const map::Map& map, Findings& findings) {
 // Writes with one copy are as safe as its disk. Of two copies that is a choice, as else every stop
 // of a server holds up writes; of more it is what was left of an emergency.
 void add_lowered_templates(const map::Map& map, Findings& findings) {
+  const bool is_one_node = std::ranges::all_of(map.disks, [&map](const auto& disk) {
+    return disk.second.server.node == map.disks.begin()->second.server.node;
+  });
   for (const auto& [id, group] : map.groups) {
+    if (group.copies == 1 && !is_one_node)
+      findings.warn(FindingCode::min_copies,
+                    fmt::format("template {} keeps one copy, so the loss of one node or disk stops "
+                                "its volumes",
+                                group.template_name));
     if (group.min_copies > 1 || group.copies < 2) continue;
     const std::string text = fmt::format("template {} takes writes with one copy left, of {}",
                                          group.template_name, group.copies);

@@ -900,8 +900,8 @@ groups:
         for: 30m
         labels: {severity: warning, source: management}
         annotations:
-          summary: 'a template takes writes with one copy, though it keeps more'
-          when: 'The setting min_copies of a template was lowered to 1, and has not been raised again.'
+          summary: 'a template takes writes with one copy'
+          when: 'A template keeps only one copy, or its setting min_copies was lowered to 1 and has not been raised again.'
           fix: 'sp-template list'
           see: 'MIN-COPIES'
       - alert: SplitUnfinished

@@ -35,7 +35,7 @@ TEST_CASE("a volume that a cloud acquires stays and serves, until the safeguards
   CHECK_EQ(rig.map(0).buckets.at("sp-safeguards").pairs.size(), 2);
   rig.verify(disk);
   for (Cluster::Node& node : rig.member(0).nodes) rig.member(0).set_clock(node, 25 * 3'600'000);
-  rig.pass(5s);
+  rig.pass(std::chrono::seconds(5));
   CHECK(!status_says(rig, "SAFEGUARD"));
 }
 
