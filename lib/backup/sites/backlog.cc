@@ -4,6 +4,7 @@
 
 #include "api/fields.h"
 #include "backup/volumecare/coverage.h"
+#include "backup/volumecare/freezing.h"
 #include "platform/base/planted.h"
 
 namespace sp::sites {
@@ -11,6 +12,7 @@ namespace sp::sites {
 namespace {
 
 constexpr int64_t backup_objective_s = 900;
+constexpr int64_t thaw_awaited_s = 600;  // the run that took the point may have died
 
 class Planner {
  public:
@@ -24,7 +26,8 @@ class Planner {
       const size_t before = backlog_.shipments.size();
       if (policy != nullptr && !was_told_gone(series))
         plan_series(series, *policy,
-                    !series[0].has_tag(care::tag::leftover) && !is_overtaken(estate, series));
+                    !series[0].has_tag(care::tag::leftover) && !is_overtaken(estate, series) &&
+                        !awaits_thaw(estate, series[0]));
       if ((backlog_.shipments.size() == before &&
            care::expected_by(estate, series, in_.site) == nullptr) ||
           is_undeleted(series))
@@ -147,6 +150,17 @@ class Planner {
                                  return other->front().serial > last.serial &&
                                         volumes_of(other->front()).covers(volumes_of(last));
                                });
+  }
+
+  // Only the thaw shows whether the freeze has held, and a copy would lack the mark if it has not.
+  bool awaits_thaw(const care::Estate& estate, const care::Point& point) const {
+    const auto entity = estate.entities.find(point.entity);
+    if (entity == estate.entities.end() || in_.now_s - point.time_s > thaw_awaited_s ||
+        point.has_tag(care::tag::last) || !care::unfrozen_reason_of(point).empty())
+      return false;
+    return std::ranges::any_of(entity->second.volumes, [](const care::Row& volume) {
+      return volume.tags.contains(care::tag::frozen);
+    });
   }
 
   bool was_told_gone(const care::Series& series) const {
