@@ -1,6 +1,8 @@
 // Single stories of a store on the day of a restore: objects are damaged, lost or archived, a prune
 // runs meanwhile, and a policy ends the backups.
 #include "backup/stores/in_use.h"
+#include "backup/stores/stored_device.h"
+#include "block_source.h"
 #include "model/year/shop.h"
 
 namespace sp::year {
@@ -13,15 +15,32 @@ std::vector<std::string> parts_in(const MemoryStore& store) {
   return paths;
 }
 
-TEST_CASE("each point of a chain of 30 increments reads in place as it was taken") {
+// As 'sp-backup open' serves it.
+Status check_opened(Shop& shop, const stores::StoredPoint& point, const ListedPoint& listed) {
+  Calendar& calendar = shop.berlin.cluster.calendar();
+  SP_TRY(const auto chains, calendar.wait(get_chains(*point.index, point.name.id)));
+  stores::MemoryCache cache;
+  stores::PartSource source(calendar.host, *point.index, cache);
+  for (size_t index = 0; index < chains.size(); ++index) {
+    test::Stamps stamps;
+    for (const auto& [block, value] : listed.contents[index]) stamps[block] = value.stamp;
+    stores::StoredDevice device(calendar.host, source, chains[index], [](const std::string&) {});
+    SP_CHECK(test::BlockSource(calendar.world, calendar.host.host(), device)
+                 .check(limits::object_bytes, stamps));
+  }
+  return {};
+}
+
+TEST_CASE("each point of a chain of 30 increments gives its content, and reports its holes") {
   Shop shop("every = 0\nfull-every = 90d\n");
   for (uint32_t block = 1; block < 600; ++block) shop.change(block);
   shop.add_chain(31);
-  for (const ListedPoint& point : shop.backups.listed()) {
-    const auto lost = shop.backups.read_in_place(point.id);
-    REQUIRE_EQ(trouble(sites::status_of(lost)), "");
-    CHECK_EQ(*lost, 0);
-  }
+  stores::Catalogue catalogue(shop.backups.store);
+  REQUIRE(shop.berlin.cluster.calendar().wait(catalogue.read({})).ok());
+  const std::vector<ListedPoint> listed = shop.backups.listed();
+  REQUIRE_EQ(listed.size(), 31);
+  for (size_t index = 0; index < listed.size(); ++index)
+    CHECK_EQ(trouble(check_opened(shop, catalogue.points()[index], listed[index])), "");
 }
 
 TEST_CASE("a changed byte of a part costs at most the blocks of that part, and none in its index") {
