@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
+#include "backup/volumecare/freezing.h"
 #include "cluster/map/volume_guards.h"
 
 namespace sp::year {
@@ -20,7 +21,8 @@ void add_to_picture(Picture& picture, const ModelSite& site) {
   for (const auto& [machine, volumes] : guests_at(site))
     for (const map::Volume* const row : volumes) {
       auto tags = row->tags;
-      map::erase_gates(tags);  // any talk of the sites sets them
+      map::erase_gates(tags);         // any talk of the sites sets them
+      tags.erase(care::tag::frozen);  // and any run of the policies this one
       picture[machine][{site.name, row->name}] = {site.cluster.content_of(row->id), row->tenant,
                                                   tags};
     }

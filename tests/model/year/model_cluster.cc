@@ -24,6 +24,13 @@ Result<api::Value> value_of(const api::Response& response) {
                              body["error"]["descr"].text_or_empty(), response.reason);
 }
 
+// As the HTTP server does.
+std::string unescaped(std::string path) {
+  for (size_t at = path.find('%'); at != std::string::npos; at = path.find('%', at + 1))
+    path.replace(at, 3, 1, static_cast<char>(std::stoi(path.substr(at + 1, 2), nullptr, 16)));
+  return path;
+}
+
 uint64_t bytes_in(const Content& content) {
   uint64_t bytes = 0;
   for (const auto& [block, value] : content) bytes += value.stamp == 0 ? 0 : value.bytes;
@@ -78,7 +85,7 @@ Task<Result<api::Value>> ModelCluster::send(api::EncodedCall request) {
   if (!request.members.empty()) request.json = api::encode(api::VolumesList{request.members});
   auto answer = Task<Result<api::Value>>::from_callback([&](auto resolve) {
     api_->handle({.method = request.is_post ? "POST" : "GET",
-                  .path = std::string(api::path_prefix) + request.path,
+                  .path = std::string(api::path_prefix) + unescaped(request.path),
                   .json = request.json,
                   .token = model_token,
                   .careful = true},

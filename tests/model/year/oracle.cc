@@ -6,6 +6,7 @@
 #include <ctime>
 
 #include "api/fields.h"
+#include "backup/volumecare/freezing.h"
 #include "mgmt/planning/views.h"
 #include "tools/check/judge.h"
 
@@ -37,6 +38,15 @@ std::vector<Content> contents_of(const ModelSite& site, const std::vector<Volume
   for (const VolumeId id : rows) contents.push_back(site.cluster.content_of(id));
   std::ranges::sort(contents, {}, [](const Content& one) { return one.begin()->second.stamp; });
   return contents;
+}
+
+// Own points get other snapshots on a lower tier, so their time counts.
+bool came_later(const SeenPoint& a, const SeenPoint& b) {
+  const auto rank = [](const SeenPoint& one) {
+    return std::tuple(one.received, one.received ? int64_t{one.snapshots[0]} : one.time_s,
+                      std::string_view(one.slot), one.machine);
+  };
+  return rank(a) > rank(b);
 }
 
 }  // namespace
@@ -76,7 +86,7 @@ std::vector<SeenPoint> points_at(const ModelSite& site) {
     if (map.volumes.at(point.snapshots[0]).tags.at("vc-of") ==
         std::to_string(point.snapshots.size()))
       points.push_back(std::move(point));
-  std::ranges::sort(points, std::greater(), [](const SeenPoint& one) { return one.snapshots[0]; });
+  std::ranges::sort(points, came_later);
   return points;
 }
 
@@ -123,6 +133,27 @@ std::string Oracle::note_move(const ModelSite& from, const ModelSite& to, Machin
   return "";
 }
 
+std::string Oracle::note_tiers(const ModelSite& site) {
+  const std::vector<SeenPoint> now = points_at(site);
+  const auto traits = [](const SeenPoint& one) {
+    return std::tuple(one.machine, one.label, one.slot, one.received, one.snapshots.size());
+  };
+  const std::vector<SeenPoint> before = std::exchange(before_[site.name], now);
+  if (!std::ranges::equal(before, now, {}, traits, traits))
+    return fmt::format("{} has other points, or another order, after a run of its tiers",
+                       site.name);
+  for (size_t index = 0; index < now.size(); ++index) {
+    if (now[index].snapshots == before[index].snapshots) continue;
+    size_t held = 0;
+    for (const VolumeId id : before[index].snapshots) held += kept_[site.name].erase(id);
+    for (const VolumeId id : now[index].snapshots)
+      if (site.cluster.map().volumes.at(id).tags.contains("sp-hold"))
+        held -= kept_[site.name].insert(id).second ? 1 : 0;
+    if (held != 0) return "a lower tier has changed the hold of " + now[index].slot;
+  }
+  return "";
+}
+
 bool Oracle::may_expire(const SeenPoint& point, int64_t span_s) const {
   const auto [first, end] = deletions_.equal_range(point.machine);
   return span_s != 0 && std::any_of(first, end, [&](const auto& deletion) {
@@ -157,7 +188,7 @@ std::string Oracle::check_points(const ModelSite& site, const Gold& gold) {
     if (std::string wrong = check_content(site, point); !wrong.empty()) return wrong;
   for (const SeenPoint& point : std::exchange(before_[site.name], all))
     if (!is_there(site, point.snapshots[0])) all.push_back(point);
-  std::ranges::sort(all, std::greater(), [](const SeenPoint& one) { return one.snapshots[0]; });
+  std::ranges::sort(all, came_later);
   std::map<std::pair<MachineId, bool>, std::pair<uint32_t, std::set<int>>> counts;
   for (const SeenPoint& point : all) {
     if (point.dated) continue;
@@ -189,7 +220,10 @@ std::string Oracle::check_findings(ModelSite& site) {
       const auto is_its = [&](const check::CareFacts::Lag& lag) {
         return !lag.is_received && lag.entity == shown;
       };
-      if (mentions(care, shown) || std::ranges::any_of(facts->lags, is_its))
+      const bool is_frozen = std::ranges::any_of(pair.second, [](const map::Volume* row) {
+        return row->tags.contains(care::tag::frozen);
+      });
+      if ((mentions(care, shown) && !is_frozen) || std::ranges::any_of(facts->lags, is_its))
         return shown + " wants no points, and has a finding";
       continue;
     }
@@ -246,9 +280,9 @@ bool Oracle::may_ask_for_a_choice(const ModelSite& site, const std::vector<SeenP
 // When the point that undoes a revert has expired, its site sends the point that it calls the
 // latest, which is older. `points`: the last to come first.
 void Oracle::drop_overtaken_undo_points(std::vector<SeenPoint>& points) const {
-  std::set<MachineId> came_later;
+  std::set<MachineId> seen;
   std::erase_if(points, [&](const SeenPoint& one) {
-    return one.received && !came_later.insert(one.machine).second &&
+    return one.received && !seen.insert(one.machine).second &&
            undo_slots_.contains({one.machine, one.slot});
   });
 }

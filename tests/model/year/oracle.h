@@ -24,6 +24,7 @@ MachineId machine_in(const ModelCluster& cluster, VolumeId volume);  // 0: none
 struct Gold {
   uint32_t last = 3, monthly = 0;
   int64_t after_delete_s = 0, remote_after_delete_s = 0;  // 0: not set
+  bool has_tier = false;
 };
 
 struct SeenPoint {
@@ -31,6 +32,7 @@ struct SeenPoint {
   std::string label, slot;  // as sp-vcctl takes them
   bool received = false, dated = false, has_policy = false;
   int64_t time_s = 0;
+  VolumeId order = 0;  // among those that have come to its site; a lower tier keeps it
   std::vector<VolumeId> snapshots;
 };
 // Whole ones that are not in the trash, the last to come first.
@@ -49,6 +51,8 @@ class Oracle {
   // `serials`: of the rows that have moved, by their serials at `from`.
   std::string note_move(const ModelSite& from, const ModelSite& to, MachineId machine,
                         const std::map<VolumeId, VolumeId>& serials);
+  // After a run that has moved points to a lower tier, where they have other snapshots.
+  std::string note_tiers(const ModelSite& site);
   // Snapshots that stay until somebody lets them go: held ones, and copies.
   std::set<VolumeId>& kept(const ModelSite& site) { return kept_[site.name]; }
 

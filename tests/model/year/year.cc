@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
+#include "backup/sites/tier_run.h"
 #include "backup/volumecare/run.h"
 #include "model/year/model_mover.h"
 
@@ -55,7 +56,7 @@ void Year::build(size_t index) {
                                        site_ids[index]),
            place.gold, "fast", "fast"};
   ModelCluster& cluster = place.site->cluster;
-  for (const std::string name : {"fast", "slow"}) {
+  for (const std::string name : {"fast", "slow", "cold"}) {
     must(cli::checked(cluster.post("PlacementGroupUpdate/" + name, name == "fast"
                                                                        ? R"({"addDisks":[1,2,3]})"
                                                                        : R"({"addDisks":[3,4]})")),
@@ -78,12 +79,13 @@ void Year::store_policies(Place& place) {
   const Gold& gold = place.gold;
   std::string text = fmt::format(
       "[volumecare]\nmode = primary_backup\nremote = {} {}\npace = 1000\n[template:{}]\npolicy = "
-      "gold\n[policy:gold]\nevery = 1d\nlast = {}\nmonthly = {}  # a comment\n",
+      "gold\n[policy:gold]\nevery = 1d\nfreeze = agent\nlast = {}\nmonthly = {}  # a comment\n",
       site_names[index_of(other_than(place))], backups_ && place.names_store ? store_name : "",
       place.template_name, gold.last, gold.monthly);
   if (gold.after_delete_s != 0) text += fmt::format("after-delete = {}s\n", gold.after_delete_s);
   if (gold.remote_after_delete_s != 0)
     text += fmt::format("remote.after-delete = {}s\n", gold.remote_after_delete_s);
+  if (gold.has_tier) text += "tier = cold\ntier-after = 5d\n";
   if (with_customers_) text += "[policy:scratch]\nevery = 1d\nlast = 1\n";
   must(store_pair(*place.site, care::config_bucket, {{care::config_key, text}}), "policies");
 }
@@ -115,14 +117,31 @@ bool Year::note(const Place& place, const std::string& what, const Status& outco
 }
 
 void Year::run_care(Place& place) {
-  const keeper::RunOptions options{.patience = std::chrono::minutes(1), .past_brake = true};
+  const keeper::RunOptions options{
+      .patience = std::chrono::minutes(1), .past_brake = true, .hooks = &freezes_};
+  freezes_.begin_run(*place.site, [&] {
+    if (const auto peer = place.site->dial(*other_than(place).site);
+        link_is_up_ && peer.ok() && (*peer)->talk_of_terms().ok())
+      (void)(*peer)->send({});
+  });
   const keeper::Report report = keeper::run_policies(*place.site, *place.site, options).take();
+  freezes_.end_run();
   if (report.ended_by) fail("sp-vcctl run: " + report.ended_by->message());
   tally_["points taken"] += report.taken.size();
   tally_["points deleted"] += report.deleted.size();
   for (const keeper::Report::Action& one : report.deleted)
     diary_.push_back(
         fmt::format("  {} deletes {} {}:{}", place.site->name, one.entity, one.site, one.slot));
+}
+
+void Year::run_tiers(Place& place) {
+  const auto home = place.site->home();
+  const sites::TierReport report =
+      calendar_.wait(sites::move_to_tiers(*home, *place.site, std::chrono::minutes(1)));
+  if (report.ended_by) fail("sp-vcctl tier: " + report.ended_by->message());
+  for (const sites::TierReport::Action& one : report.actions)
+    if (one.has_moved) note(place, "tier point", {}, one.entity + " " + one.slot);
+  fail(oracle_.note_tiers(*place.site));
 }
 
 // A stream may lose its room to another one, so a small one has three runs, an hour apart, to
@@ -155,6 +174,8 @@ void Year::run_timers() {
   for (Place& place : places_)
     if (place.timers_run) run_care(place);
   for (Place& place : places_) judge(place);
+  for (Place& place : places_)
+    if (place.timers_run) run_tiers(place);
   if (store_use_ == StoreUse::with_faults) use_store();
   if (store_use_ == StoreUse::with_mishaps) use_store_with_mishaps();
   for (Place& place : places_)
@@ -208,6 +229,7 @@ void Year::step() {
   for (Place& place : places_) judge(place);
   for (Place& place : places_) {
     place.site->cluster.settle(!one_in(3));
+    fail(freezes_.check(*place.site));
     fail(oracle_.check_findings(*place.site));
     fail(Oracle::check_usage(*place.site));
   }

@@ -11,8 +11,10 @@
 
 #include "model/year/backups.h"
 #include "model/year/customers.h"
+#include "model/year/freezes.h"
 #include "model/year/oracle.h"
 #include "platform/io/random.h"
+#include "tools/dr/verbs.h"
 
 namespace sp::year {
 
@@ -55,6 +57,7 @@ class Year {
   void act(std::span<const std::pair<Action, uint32_t>> actions);  // by their weights
   void run_timers();
   void run_care(Place& place);
+  void run_tiers(Place& place);
   void run_replication(Place& place);
   void judge(Place& place);
   size_t index_of(const Place& place) const { return static_cast<size_t>(&place - places_.data()); }
@@ -95,6 +98,18 @@ class Year {
   void store_plan(Place& place);
   Place* owner_of_plan();
 
+  // year_plans.cc: how plans change their site.
+  struct Standing {
+    std::set<MachineId> flowing;      // their points arrive at the other site
+    std::set<MachineId> here, there;  // all machines, at the site of the plan and at the other
+  };
+  std::set<MachineId> send_next_points(Place& place);
+  Standing standing_of(Place& owner);
+  void check_as_before(Place& owner, const std::string& plan, const Standing& before);
+  dr::DialPeer fragile_dialer(Place& from);
+  bool switch_plan(Place& from, const std::string& what, dr::Values values);
+  bool fail_plan_over(Place& from, const std::string& what, const std::string& plan);
+
   // year_customers.cc: what tenants and two clouds do.
   void set_up_customers();
   void add_tenant(Place& place, const std::string& name, const std::string& more);
@@ -130,6 +145,7 @@ class Year {
   cli::Options options_{"year", ""};
   cli::Remote remote_{options_};
   Oracle oracle_{calendar_};
+  Freezes freezes_{random_, tally_};
   std::array<Place, 3> places_;  // the first and the last are members of one system
   Customers customers_;
   std::unique_ptr<Backups> backups_;  // null: this year has no store

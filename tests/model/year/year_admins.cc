@@ -43,16 +43,16 @@ void Year::edit_policy(Place& place) {
   constexpr std::array<int64_t, 3> spans_s = {0, 10 * day_s, 40 * day_s};
   place.gold = {static_cast<uint32_t>(1 + random_.below(4)),
                 static_cast<uint32_t>(2 * random_.below(3)), spans_s[random_.below(3)],
-                spans_s[random_.below(3)]};
+                spans_s[random_.below(3)], one_in(2)};
   partner_of(place).gold = place.gold;
   for (Place* const member : {&place, &partner_of(place)}) {
     member->template_name = member->template_now;
     store_policies(*member);
   }
   note(place, "edit policy", {},
-       fmt::format("last {} monthly {} after-delete {}d, remote {}d", place.gold.last,
+       fmt::format("last {} monthly {} after-delete {}d, remote {}d{}", place.gold.last,
                    place.gold.monthly, place.gold.after_delete_s / day_s,
-                   place.gold.remote_after_delete_s / day_s));
+                   place.gold.remote_after_delete_s / day_s, place.gold.has_tier ? ", tier" : ""));
 }
 
 // Nobody thinks of the policies.
@@ -135,16 +135,7 @@ void Year::switch_over(Place& /*place*/) {
   if (from == nullptr || !link_is_up_) return;
   Place& to = other_than(*from);
   const PlanMachine before = plan_machine_at(*from->site);
-  dr::Values values{.plan = plan_name, .to = to.site->name, .yes = true};
-  values.dial = from->site->dialer(to.site.get());
-  if (!note(*from, "switch away", dr::switch_site(*from->site, values))) {
-    values.abort = true;
-    (void)dr::switch_site(*from->site, values);
-    return;
-  }
-  values.dial = to.site->dialer(from->site.get());
-  if (note(to, "switch here", dr::switch_site(*to.site, values)) &&
-      plan_machine_at(*to.site) != before)
+  if (switch_plan(*from, "switch", {.plan = plan_name}) && plan_machine_at(*to.site) != before)
     fail("the machine of the plan has other data or limits after a switch");
 }
 

@@ -133,7 +133,6 @@ void Year::revert_guest(Place& place) {
   const vcctl::Values values{
       .entity = guest_disk(point.machine), .point = one_in(3) ? "latest" : point.slot, .yes = true};
   const Status status = vcctl::revert(*place.site, values);
-  place.site->cluster.settle(true);
   if (!note(place, lives ? "revert guest" : "restore guest", status,
             values.entity + " " + values.point)) {
     if (status.error().code() == Code::not_found && values.point != "latest")
@@ -229,15 +228,8 @@ void Year::try_small_policy(Place& place) {
 void Year::switch_guests(Place& /*place*/) {
   Place &from = *guests_run_at_, &to = other_than(from);
   Picture before = picture();
-  dr::Values values{.plan = guests_plan, .to = to.site->name, .yes = true, .force = one_in(2)};
-  values.dial = from.site->dialer(to.site.get());
-  if (!note(from, "switch guests", dr::switch_site(*from.site, values))) {
-    values.abort = true;
-    (void)dr::switch_site(*from.site, values);
-    return;
-  }
-  values.dial = to.site->dialer(from.site.get());
-  must(dr::switch_site(*to.site, values), "the plan was handed over, and runs nowhere");
+  const dr::Values values{.plan = guests_plan, .force = one_in(2)};
+  if (!switch_plan(from, "switch guests", values)) return;
   guests_run_at_ = &to;
   Picture after = picture();
   for (auto& [machine, guest] : customers_.guests) {
@@ -250,14 +242,8 @@ void Year::switch_guests(Place& /*place*/) {
 
 void Year::fail_guests_over(Place& /*place*/) {
   Place &from = *guests_run_at_, &to = other_than(from);
-  run_care(from);
-  judge(from);
-  run_replication(from);
   const auto running = guests_at(*from.site);
-  dr::Values values{.plan = guests_plan, .fenced = "the model", .yes = true};
-  if (!note(to, "fail guests over", dr::failover(*to.site, values))) return;
-  values.dial = from.site->dialer(to.site.get());
-  must(dr::rejoin(*from.site, values), "rejoin");
+  if (!fail_plan_over(from, "fail guests over", guests_plan)) return;
   guests_run_at_ = &to;
   for (const auto& [machine, volumes] : running) {
     if (!customers_.guests.at(machine).is_in_plan) continue;

@@ -163,7 +163,6 @@ void Year::move(Place& place) {
        update_all(*place.site, ids_of(volumes), fmt::format(R"({{"template":"{}"}})", to),
                   "SpVolumeMove/"),
        details);
-  place.site->cluster.settle(true);
 }
 
 void Year::change_member(Place& place) {
@@ -303,7 +302,6 @@ void Year::revert(Place& place) {
   const std::string slot = one_in(3) ? "latest" : points[random_.below(points.size())].slot;
   note(place, "revert", vcctl::revert(*place.site, {.entity = label, .point = slot, .yes = true}),
        label + " " + slot);
-  place.site->cluster.settle(true);
   for (const auto& [owner, own] : machines_at(*place.site))
     for (const map::Volume* const volume : own)
       if (owner != machine && label_of(*place.site, *volume) == label)

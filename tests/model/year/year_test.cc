@@ -19,7 +19,8 @@ uint64_t setting(const char* name, uint64_t otherwise) {
 void live_years(bool with_customers, std::initializer_list<const char*> must_happen,
                 StoreUse store_use = StoreUse::none) {
   constexpr uint64_t years_in_ci = 4;
-  const uint64_t first = setting("SP_FIRST_YEAR", 1), years = setting("SP_YEARS", years_in_ci);
+  const uint64_t first = setting("SP_FIRST_YEAR", with_customers ? 2 : 1),
+                 years = setting("SP_YEARS", years_in_ci);
   Tally tally;
   for (uint64_t seed = first; seed < first + years; ++seed) {
     std::string wrong;
@@ -37,16 +38,36 @@ void live_years(bool with_customers, std::initializer_list<const char*> must_hap
 }
 
 TEST_CASE("in a year of two sites no promise of backups, alarms, bills or space is broken") {
-  live_years(false, {"points deleted", "sent difference", "not sent", "retag", "move", "revert",
-                     "restore", "restore refused", "hold", "copy", "backup", "switch here",
-                     "destroy", "move bulk", "remove disk", "remove disk refused",
-                     "rename template", "change member", "change member refused"});
+  live_years(false, {"points deleted",
+                     "sent difference",
+                     "not sent",
+                     "retag",
+                     "move",
+                     "revert",
+                     "restore",
+                     "restore refused",
+                     "hold",
+                     "copy",
+                     "backup",
+                     "switch",
+                     "abort switch",
+                     "tier point",
+                     "freeze expires",
+                     "thaw fails",
+                     "destroy",
+                     "move bulk",
+                     "remove disk",
+                     "remove disk refused",
+                     "rename template",
+                     "change member",
+                     "change member refused"});
 }
 
 TEST_CASE("in a year with tenants and two clouds each machine keeps its owner and its copies") {
-  live_years(true, {"revert guest", "restore guest", "renew tenant", "drain guest",
-                    "drain guest refused", "drain bulk", "drain bulk refused", "switch guests",
-                    "switch guests refused", "fail guests over"});
+  live_years(true,
+             {"revert guest", "restore guest", "renew tenant", "drain guest", "drain guest refused",
+              "drain bulk", "drain bulk refused", "switch guests", "switch guests refused",
+              "fail guests over", "fail guests over refused", "rejoin refused"});
 }
 
 TEST_CASE("in a year with a store that fails each listed point restores equal") {
