@@ -3,7 +3,7 @@
 # state of its host, and each limit of devices that the pages state. WAY is ublk, nbd or fuse, and
 # the kernel must offer it. With --guest the script runs itself in a machine that has ublk and nbd;
 # see guest.sh. CASE=PATTERN chooses cases by their names, such as "fuse: grow while writes wait".
-# shellcheck disable=SC1091,SC2016,SC2154 # what one_cluster.sh sets; wait_for expands its words
+# shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh sets and reads; wait_for expands its words
 set -euo pipefail
 if [ "${1:?name the ways (ublk, nbd, fuse), or give --guest}" = --guest ]; then
   script=$(mktemp)

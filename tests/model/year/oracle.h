@@ -32,7 +32,6 @@ struct SeenPoint {
   std::string label, slot;  // as sp-vcctl takes them
   bool received = false, dated = false, has_policy = false;
   int64_t time_s = 0;
-  VolumeId order = 0;  // among those that have come to its site; a lower tier keeps it
   std::vector<VolumeId> snapshots;
 };
 // Whole ones that are not in the trash, the last to come first.
