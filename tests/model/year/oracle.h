@@ -24,6 +24,7 @@ MachineId machine_in(const ModelCluster& cluster, VolumeId volume);  // 0: none
 struct Gold {
   uint32_t last = 3, monthly = 0;
   int64_t after_delete_s = 0, remote_after_delete_s = 0;  // 0: not set
+  bool has_tier = false;
 };
 
 struct SeenPoint {
@@ -49,6 +50,8 @@ class Oracle {
   // `serials`: of the rows that have moved, by their serials at `from`.
   std::string note_move(const ModelSite& from, const ModelSite& to, MachineId machine,
                         const std::map<VolumeId, VolumeId>& serials);
+  // After a run that has moved points to a lower tier, where they have other snapshots.
+  std::string note_tiers(const ModelSite& site);
   // Snapshots that stay until somebody lets them go: held ones, and copies.
   std::set<VolumeId>& kept(const ModelSite& site) { return kept_[site.name]; }
 
