@@ -321,7 +321,8 @@ void BeaconImpl::send(NodeId to, Message message) {
 }
 
 void BeaconImpl::log_malformed(NodeId from, const Message& message) {
-  host_.log.warning("malformed message", {{"node", from}, {"type", static_cast<int>(message.type)}});
+  host_.log.warning("malformed message",
+                    {{"node", from}, {"type", static_cast<int>(message.type)}});
 }
 
 void BeaconImpl::peer_message(NodeId from, Message message) {

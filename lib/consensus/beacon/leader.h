@@ -142,8 +142,8 @@ class Leader {
   };
   struct LinkState {
     static constexpr io::Instant long_ago{INT64_MIN / 2};
-    std::optional<Survey> survey;  // under way
-    io::Instant begun = long_ago;  // the newest survey
+    std::optional<Survey> survey;        // under way
+    io::Instant begun = long_ago;        // the newest survey
     io::Instant known_since = long_ago;  // when the newest finished one began
     // The last reason for a survey: a sign, a complaint of a service, and a need for haste.
     io::Instant suspected = long_ago, complained = long_ago, awaited = long_ago;

@@ -122,7 +122,8 @@ Leader::Verdict Leader::admit(Held& held) {
       return Verdict::refused;
     }
   }
-  if (auto* evict = held.command.get_if<map::SetEvict>(); evict && !evict->lost && !has_link_rules()) {
+  if (auto* evict = held.command.get_if<map::SetEvict>();
+      evict && !evict->lost && !has_link_rules()) {
     turn_complaint_around(*evict);
     held.forward.command = map::encode(held.command);
   }
@@ -230,9 +231,9 @@ bool Leader::must_wait(const Held& held) {
   return false;
 }
 
-// Below map::level_of_link_rules there are no surveys. A primary that is cut off itself complains of
-// everybody. When it misses at least two services, or more than half of the other servers, and the
-// accused misses fewer, then the primary is the one that goes.
+// Below map::level_of_link_rules there are no surveys. A primary that is cut off itself complains
+// of everybody. When it misses at least two services, or more than half of the other servers, and
+// the accused misses fewer, then the primary is the one that goes.
 void Leader::turn_complaint_around(map::SetEvict& evict) const {
   const map::Map& map = consensus_.state().map();
   const auto set = map.sets.find(evict.set);

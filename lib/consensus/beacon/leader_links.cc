@@ -99,7 +99,8 @@ void Leader::follow_links() {
   if ((links_.apart & ~before) != 0 || now - links_.declared >= repeat_down_after) {
     links_.declared = now;
     for (const auto& [id, service] : consensus_.state().map().services) {
-      if (service.up && is_set_apart(service)) events_.propose(map::ServiceDown{id, service.start_id});
+      if (service.up && is_set_apart(service))
+        events_.propose(map::ServiceDown{id, service.start_id});
     }
   }
   replace_lonely_primaries();
@@ -181,9 +182,8 @@ std::optional<Leader::Verdict> Leader::admit_eviction(Held& held, map::SetEvict&
       return Verdict::wait;
     const map::Leaver leaver = leaver_of(set->second);
     if (is_across && leaver == map::Leaver::primary) evict.disk = primary;
-    evict.is_cut_off =
-        evict.disk == primary ? leaver == map::Leaver::primary
-                              : is_across && leaver == map::Leaver::missed_copy;
+    evict.is_cut_off = evict.disk == primary ? leaver == map::Leaver::primary
+                                             : is_across && leaver == map::Leaver::missed_copy;
     if (evict.is_cut_off) SP_PROBE(leader_evicts_across_broken_link);
   }
   held.forward.command = map::encode(held.command);

@@ -119,9 +119,9 @@ void Leader::tend_survey() {
   if (suspects_links()) links_.suspected = now;
   if (links_.survey) return finish_survey();
   const io::Duration pause = now - links_.begun;
-  const bool is_due = pause >= std::max<io::Duration>(survey_interval_min,
-                                                      survey_interval_for_each_node *
-                                                          std::ssize(nodes_));
+  const bool is_due =
+      pause >= std::max<io::Duration>(survey_interval_min,
+                                      survey_interval_for_each_node * std::ssize(nodes_));
   const bool is_wanted = links_.watch.wants_survey() || links_.apart != 0 ||
                          std::max(links_.complained, links_.suspected) > links_.begun;
   if ((is_due && is_wanted) || (links_.awaited > links_.begun && pause >= urgent_survey_interval))

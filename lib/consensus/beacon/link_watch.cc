@@ -58,8 +58,8 @@ LinkQuality LinkResults::quality(NodeId a, NodeId b) const {
     quickest_us_ = time_us;
     for (const auto& [ends, result] : results_) {
       if (ends.first < ends.second)
-        quickest_us_ = std::min(*quickest_us_,
-                                round_trip_us(ends.first, ends.second).value_or(UINT32_MAX));
+        quickest_us_ =
+            std::min(*quickest_us_, round_trip_us(ends.first, ends.second).value_or(UINT32_MAX));
     }
   }
   return time_us >= slow_factor * *quickest_us_ ? LinkQuality::slow : LinkQuality::good;

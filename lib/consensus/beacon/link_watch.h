@@ -66,7 +66,7 @@ class LinkWatch {
 
  private:
   struct Link {
-    LinkQuality quality = LinkQuality::unknown;  // when it was last surveyed
+    LinkQuality quality = LinkQuality::unknown;   // when it was last surveyed
     bool is_cut_up = false, is_cut_down = false;  // towards the higher node number, and the lower
     bool is_distrusted = false;
     NodeId culprit = 0;

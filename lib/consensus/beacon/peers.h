@@ -61,7 +61,7 @@ class Peers {
 
   void send(NodeId node, wire::Message message);
   bool connected(NodeId node) const;
-  map::NodeMask hears() const;  // those whose last ping was answered in time
+  map::NodeMask hears() const;         // those whose last ping was answered in time
   uint64_t log_id(NodeId node) const;  // 0: not known
   // Whether its log is that of a group which has none of these members: it, or this group, was
   // begun anew beside the other.

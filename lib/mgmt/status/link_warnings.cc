@@ -56,7 +56,8 @@ std::string LinkWarnings::why_apart(NodeId node) const {
   say("packets to and from ", slow, " are slow");
   if (reasons.empty())
     say("it reaches ", on_trial,
-        " again, and returns in " + format_duration(std::chrono::seconds(trial_left_ms / 1000 + 1)));
+        " again, and returns in " +
+            format_duration(std::chrono::seconds(trial_left_ms / 1000 + 1)));
   return fmt::format("{}", fmt::join(reasons, "; "));
 }
 
@@ -66,9 +67,9 @@ void LinkWarnings::find(const map::Map& map, Findings& findings) const {
     if (node == map.nodes.end() || !node->second.up) continue;
     const auto disks = disks_where(map, [id](const auto& disk) { return disk.server.node == id; });
     findings
-        .warn(FindingCode::node_apart, fmt::format("node {} ({}) is set apart{}: {}", id,
-                                                   node->second.name, with_disks(disks),
-                                                   why_apart(id)))
+        .warn(FindingCode::node_apart,
+              fmt::format("node {} ({}) is set apart{}: {}", id, node->second.name,
+                          with_disks(disks), why_apart(id)))
         .of_node(id);
   }
 }

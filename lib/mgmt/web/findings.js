@@ -5,6 +5,7 @@ export const firstCommands = {
   'STATE-LOST': 'man sp-state',
   'STATE-OLD': 'man sp-state',
   'NODE-DOWN': 'sp-node list',
+  'NODE-APART': 'sp-node networks',
   'NODE-STUCK': 'journalctl -k -n 20',
   'STATE-DIR-FULL': 'df -h',
   'CANNOT-START': 'sp-status --show-config',

@@ -158,7 +158,8 @@ class Judge {
         return "disk " + std::to_string(disk) + " is neither well nor gone";
       if (health == Health::gone) gone |= 1u << position;
       const auto facts = situation_.disks.find(disk);
-      const bool is_cut = facts != situation_.disks.end() && facts->second.node == core_.partial() &&
+      const bool is_cut = facts != situation_.disks.end() &&
+                          facts->second.node == core_.partial() &&
                           facts->second.health == Health::well;
       has_other_gone = has_other_gone || (health == Health::gone && !is_cut);
       grounds += (health == Health::well ? " +" : " -") + std::to_string(disk);

@@ -10,7 +10,8 @@
 // well (another one may have it, and is rightly waited for), each row of each band has k columns
 // that are well and not spoiled there. One node may be sick: its beacon, its server or its disks
 // stand still or are slow. It counts as gone for a set that has enough acting copies without it.
-// Links that work only in part excuse, and so do several sick nodes.
+// Cut links and closed ports excuse nothing if they all end at one node, and nothing else is wrong.
+// That node then counts as gone. Other broken links excuse, and so do several sick nodes.
 #pragma once
 #include <algorithm>
 #include <map>
@@ -50,9 +51,9 @@ struct VolumeFacts {
   bool operator==(const VolumeFacts&) const = default;
 };
 struct Situation {
-  std::vector<NodeFacts> nodes;            // by id, from 1
-  std::vector<std::vector<Health>> links;  // [from - 1][to - 1]
-  bool network_well = true;                // links are as the world's options say
+  std::vector<NodeFacts> nodes;                      // by id, from 1
+  std::vector<std::vector<Health>> links;            // [from - 1][to - 1]
+  bool network_well = true;                          // links are as the world's options say
   std::set<std::pair<NodeId, NodeId>> closed_ports;  // the first cannot dial the second's server
   std::map<DiskId, DiskFacts> disks;
   std::map<DiskId, std::set<Atlas::Mark>> spoiled;  // blocks
@@ -62,8 +63,9 @@ struct Situation {
   // The same verdicts: what is agreed at one index is one thing, whose ever copy of it this is.
   bool same_as(const Situation& other) const {
     return nodes == other.nodes && links == other.links && network_well == other.network_well &&
-           closed_ports == other.closed_ports && disks == other.disks && spoiled == other.spoiled && volumes == other.volumes &&
-           (map == nullptr) == (other.map == nullptr) && map_index == other.map_index;
+           closed_ports == other.closed_ports && disks == other.disks && spoiled == other.spoiled &&
+           volumes == other.volumes && (map == nullptr) == (other.map == nullptr) &&
+           map_index == other.map_index;
   }
 };
 

@@ -92,7 +92,8 @@ struct LinkCase {
       if (const auto missed = std::ranges::find_if_not(set.acting, is_reached);
           missed != set.acting.end()) {
         if (leaver == Leaver::nobody) return std::nullopt;
-        set = evict_cut_off(set, set.epoch, leaver == Leaver::primary ? primary : *missed, is_up).set;
+        set =
+            evict_cut_off(set, set.epoch, leaver == Leaver::primary ? primary : *missed, is_up).set;
         continue;
       }
       set = activated(set, set.epoch, shape.min_copies, is_up).set;

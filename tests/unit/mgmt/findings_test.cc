@@ -73,16 +73,19 @@ TEST_CASE("a node that is down or set apart because of a link is named with that
   CHECK(look(bench).count("its link to the leading node 1 is broken, and node 3 still hears") == 1);
   bench.member.row.nodes.at(2).up = true;
   const std::pair<std::vector<wire::BadLink>, std::string> reasons[] = {
-      {{{1, 2, LinkFault::cut}, {3, 2, LinkFault::cut}}, "nodes 1, 3 cannot connect to its servers"},
-      {{{1, 2, LinkFault::cut}, {2, 1, LinkFault::cut}}, "its servers have no connection with node 1"},
+      {{{1, 2, LinkFault::cut}, {3, 2, LinkFault::cut}},
+       "nodes 1, 3 cannot connect to its servers"},
+      {{{1, 2, LinkFault::cut}, {2, 1, LinkFault::cut}},
+       "its servers have no connection with node 1"},
       {{{2, 3, LinkFault::lossy}}, "packets to and from node 3 are lost"},
       {{{1, 2, LinkFault::on_trial, 0, 7500}}, "it reaches node 1 again, and returns in 8"}};
   for (const auto& reason : reasons) {
     news = {reason.first, {2}};
     const Found found = look(bench);
-    CHECK_MESSAGE(found.count("warning NODE-APART node 2 (node2) is set apart, with disks 200, 201: " +
-                              reason.second) == 1,
-                  found.all());
+    CHECK_MESSAGE(
+        found.count("warning NODE-APART node 2 (node2) is set apart, with disks 200, 201: " +
+                    reason.second) == 1,
+        found.all());
     CHECK(found.count("SERVICE-DOWN") == 0);
   }
 }

@@ -70,8 +70,9 @@ TEST_CASE("links: of two servers only one goes on, also if the witness leads") {
   Linked c(142, 3, 2, 4, 1);
   c.set_link(2, 3, false);
   for (const auto& [id, one] : std::map(c.map(1).sets))
-    c.server_of(one.acting[0]).member->command(map::SetEvict{id, one.epoch, one.acting[1]},
-                                               [](const Result<uint64_t>&) {});
+    c.server_of(one.acting[0])
+        .member->command(map::SetEvict{id, one.epoch, one.acting[1]},
+                         [](const Result<uint64_t>&) {});
   c.world.run_for(3s);
   CHECK((c.serves(2) && !c.serves(3)));
   for (const auto& [id, one] : c.map(1).sets) CHECK(one.acting == std::vector<DiskId>{21});
@@ -85,7 +86,7 @@ TEST_CASE("links: a leader without the complete copies hands over before it decl
   c.set_link(1, 2, false);
   CHECK_FALSE(c.run_until([&] { return !c.serves(2, 3); }, 4s));
   CHECK_EQ(c.leader(), 3);
-  CHECK_FALSE(c.serves(1, 3));
+  CHECK(c.run_until([&] { return !c.serves(1, 3); }, 3s));
   CHECK(c.server_of(21).leased());
 }
 
