@@ -128,14 +128,13 @@ TEST_CASE("disk sets that stop no volume and no snapshot are only a warning") {
   map::Map& map = bench.member.row;
   map::DiskSet set = map.sets.at({1, 0});
   set.id = {2, 0};
-  set.acting = {300};
+  set.acting = set.base = {301};
   std::string critical = "critical WRITES-WAIT";
   SUBCASE("below min_copies") {}
   SUBCASE("down") {
-    map.disks.at(300).up = false;
+    map.disks.at(301).up = false;
     critical = "critical SETS-DOWN";
   }
-  map.sets.at({1, 0}).acting = {100, 200};
   map.sets[set.id] = set;
   map.groups[2] = map.groups.at(1);
   map.groups[2].id = 2;
