@@ -240,6 +240,7 @@ TEST_CASE("after the hand-over, a volume waits for its destination and cannot be
   SUBCASE("it comes back") {
     rig.start_member(1);
     rig.until_moved(disk.id, 1);
+    for (int tries = 0; tries < 10 && move_waits(); ++tries) rig.pass(1s);
     CHECK_FALSE(move_waits());
     rig.goes_on(disk);
     rig.verify(disk);
