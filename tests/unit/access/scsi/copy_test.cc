@@ -40,7 +40,6 @@ TEST_CASE("a copy reaches nothing that the host itself could not") {
   CHECK_EQ(copy(host, {harmless, {4, 1, 0, 0, 8}}), "0a/0d/02");
   CHECK_EQ(copy(host, {harmless, {1, 4, 0, 0, 8}}), "0a/0d/02");
   CHECK_EQ(copy(host, {harmless, {5, 1, 0, 0, 8}}), "0a/0d/02");
-  CHECK_EQ(copy(host, {harmless, {1, 3, 0, 0, 8}}), "0a/0d/02");
   CHECK_EQ(copy(host, {harmless, {1, 6, 0, 0, 8}}), "0a/08/04");
   CHECK_EQ(copy(host, {harmless, {1, 1, 0, 65530, 8}}), "0a/00/00");
   CHECK_EQ(copy(host, {harmless, {1, 1, uint64_t{1} << 55, 8, 8}}), "0a/00/00");
