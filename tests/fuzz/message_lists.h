@@ -93,7 +93,9 @@
   X(AbsentReply) \
   X(SetJournal) \
   X(SetJournalReply) \
-  X(CopyNote)
+  X(CopyNote) \
+  X(LinkSurvey) \
+  X(LinkRow)
 
 #define SP_UNFUZZED_BODIES(X) \
   X(DetourOpen) \
