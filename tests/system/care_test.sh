@@ -67,7 +67,7 @@ done
 same "$(sp-snap list --json | jq 'map(select(.tags.cvm)) | length')" 34 "snapshots of two points each, and a held one"
 IFS=$'\t' read -r held _ _ _ _ _ kept reason _ < <(rows sp-vcctl status cvm=1 | tail -n 1)
 same "$kept $reason" 'held ticket #7: "größer"' "the oldest point"
-sp-token create helper --role volumes >helper.token 2>/dev/null
+(umask 077 && sp-token create helper --role volumes >helper.token 2>/dev/null)
 as_helper() { SP_TOKEN_FILE=$dir/helper.token sp-vcctl "$@"; }
 expect 0 as_helper hold cvm=1 "$held" again
 expect 8 as_helper release cvm=1 "$held"

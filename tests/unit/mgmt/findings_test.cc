@@ -142,7 +142,7 @@ TEST_CASE("disk sets that stop no volume and no snapshot are only a warning") {
   const Found found = look(bench);
   CHECK_MESSAGE(found.health == "warning", found.all());
   CHECK(found.count("a new volume would wait for 1 disk set") == 1);
-  const Value sets = bench.data("GET", "SpStatus")["sets"];
+  const api::Value sets = bench.data("GET", "SpStatus")["sets"];
   CHECK(sets["waiting"].integer_or_zero() + sets["readOnly"].integer_or_zero() == 0);
   map.volumes.at(2).group = 2;
   CHECK_MESSAGE(look(bench).count(critical) == 1, look(bench).all());

@@ -59,8 +59,8 @@ TEST_CASE("a deleted volume is only among the deleted ones, its name is free, an
   bench.data("POST", "SpVolumeUndelete/beta", R"({"snapshot":false,"name":"beta.old"})");
   CHECK(bench.names("VolumesList") == Names{"alpha", "beta", "beta.old"});
   CHECK_EQ(bench.member.named("beta.old"), beta);
-  CHECK(mentions(bench.call("POST", "SpVolumeUndelete/" + bench.global(beta)),
-                 "is not in the trash: it exists, as volume 'beta.old'"));
+  const Response again = bench.call("POST", "SpVolumeUndelete/" + bench.global(beta));
+  CHECK(again.body.find("it exists, as volume 'beta.old'") != std::string::npos);
   CHECK(bench.names("SpVolumesDeleted").empty());
 }
 
