@@ -12,7 +12,7 @@ bool has_cure(const api::Value& finding, std::string_view kind) {
   return finding["cure"]["kind"].text_or_empty() == kind;
 }
 
-Management::Call call_of(const api::Value& cure) {
+Management::Call call_of_cure(const api::Value& cure) {
   return Management::post(cure["path"].text_or_empty(), api::to_json(cure["body"]));
 }
 
@@ -60,7 +60,7 @@ void Adviser::follow(const api::Value& status) {
 
 bool Adviser::repair(const api::Value& finding) {
   if (!has_cure(finding, "repair")) return false;
-  const Management::Call call = call_of(finding["cure"]);
+  const Management::Call call = call_of_cure(finding["cure"]);
   io::Instant& repeat_at = repeat_at_[call.path];
   if (cluster_.world.now() < repeat_at) return false;
   repeat_at = cluster_.world.now() + patience_;
@@ -76,7 +76,8 @@ bool Adviser::repair(const api::Value& finding) {
 
 bool Adviser::accept_loss(const api::Value& finding) {
   if (!has_cure(finding, "loss")) return false;
-  const auto previewed = [this, call = call_of(finding["cure"])](const Management::Answer& listed) {
+  const auto previewed = [this,
+                          call = call_of_cure(finding["cure"])](const Management::Answer& listed) {
     if (!listed.ok()) return;
     ask(call, [this, loss = Loss{call.path, listed.data}](const Management::Answer& answer) {
       if (answer.kind != Management::Answer::Kind::refused) losses_.push_back(loss);
