@@ -142,12 +142,14 @@ class Planner {
   }
 
   // Its volumes have newer points under another name. The site thins the old ones out by those.
+  // The time counts too, because a move between members gives new serials to old points.
   static bool is_overtaken(const care::Estate& estate, const care::Series& series) {
     const care::Point& last = series[0];
     if (!last.earlier && estate.entities.contains(last.entity)) return false;
     return std::ranges::any_of(estate.series_with(care::mark_of_snapshot(last.snapshots[0])),
                                [&](const care::Series* other) {
                                  return other->front().serial > last.serial &&
+                                        other->front().time_s >= last.time_s &&
                                         volumes_of(other->front()).covers(volumes_of(last));
                                });
   }

@@ -124,7 +124,8 @@ bool lives_at_other_site(const Estate& estate, const Point& last) {
       if (newest.serial <= last.serial || newest.has_tag(tag::fetched) ||
           newest.site == site_of_copies)
         continue;
-      // A newer point of this cluster: they have come back.
+      // A newer point of this cluster: they have come back. A move gives new serials to old ones.
+      if (newest.site.empty() && newest.time_s < last.time_s) continue;
       if (newest.site.empty()) return false;
       is_deleted = is_deleted || newest.has_tag(tag::gone);
       if (!newest.has_tag(tag::ended)) return true;

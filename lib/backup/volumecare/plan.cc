@@ -46,6 +46,11 @@ Why pin_of(const Estate& estate, const Point& point, const Now& now) {
   return has_passed(now, point.arrived_s, delay->second) ? Why::none : Why::delay;
 }
 
+// A move between members gives new serials to old points of this cluster.
+bool is_newer_point(const Point& point, const Point& other) {
+  return point.serial > other.serial && (!point.site.empty() || point.time_s >= other.time_s);
+}
+
 // Where all volumes of a series have joined another entity: the series of that one; else null. Its
 // newer points count as if they were of this series, so the old ones age by the policy.
 const Series* successor_of(const Estate& estate, const Series& series) {
@@ -61,7 +66,7 @@ const Series* successor_of(const Estate& estate, const Series& series) {
     const Point& newest = other->front();
     if (newest.site == last.site && newest.entity != last.entity &&
         (last.site.empty() || newest.time_s > last.time_s) &&
-        newest.serial > (found == nullptr ? last : found->front()).serial &&
+        is_newer_point(newest, found == nullptr ? last : found->front()) &&
         volumes_of(newest).covers(volumes))
       found = other;
   }
@@ -200,7 +205,7 @@ std::vector<Why> by_rules(const Estate& estate, const Series& series, size_t ski
   if (successor != nullptr) {
     const VolumeSet volumes = volumes_of(series[0]);
     for (const Point& point : *successor)
-      if (point.serial > series[0].serial && volumes_of(point).covers(volumes))
+      if (is_newer_point(point, series[0]) && volumes_of(point).covers(volumes))
         line.push_back(&point);
   }
   const size_t newer = line.size();

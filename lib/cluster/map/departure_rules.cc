@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 #include <unordered_set>
+#include <utility>
 
 #include "cluster/map/field_codec.h"
 #include "cluster/map/remote_export_rules.h"
@@ -18,6 +19,8 @@
 namespace sp::map {
 
 namespace {
+
+constexpr uint32_t level_of_whole_histories = 12;
 
 bool moves_volume(const Departure& departure, VolumeId volume) {
   return std::ranges::binary_search(departure.volumes, volume);
@@ -56,7 +59,8 @@ struct OtherDepartures {
 
 // A recovery point stays whole. It goes along if it has the label of the virtual machine or one of
 // its volumes. Labels are changed and used again, so it stays with a volume of it that stays,
-// unless it has both the label and a volume that moves.
+// unless it has both the label and a volume that moves. The points of another machine go only if
+// that parts them neither from its points under other labels, nor from the plan that has it.
 class PointsAlong {
  public:
   PointsAlong(const Map& map, const Departure& departure, const OtherDepartures& others)
@@ -75,6 +79,7 @@ class PointsAlong {
     point.has_label = label == departure_.entity;
     point.has_volume = point.has_volume || moving_.contains(tag_value(snapshot, "vc-volume"));
     point.is_taken = point.is_taken || others_.snapshots.contains(snapshot.id);
+    point.is_retired = point.is_retired || snapshot.tags.contains("sp-retired");
   }
 
   void append_to(std::vector<VolumeId>& snapshots) {
@@ -88,8 +93,42 @@ class PointsAlong {
   struct Point {
     std::vector<const Volume*> snapshots;
     bool has_label = false, has_volume = false;
-    bool is_taken = false;  // by another departure
+    bool is_taken = false;    // by another departure
+    bool is_retired = false;  // a plan has moved its volumes to another site
   };
+  using Keys = std::set<std::string>;
+
+  static bool has_any(const Point& point, const Keys& keys) {
+    return std::ranges::any_of(point.snapshots, [&keys](const Volume* row) {
+      return keys.contains(tag_value(*row, "vc-volume"));
+    });
+  }
+
+  static void add_keys(const Point& point, Keys& keys) {
+    for (const Volume* const row : point.snapshots) keys.insert(tag_value(*row, "vc-volume"));
+  }
+
+  // These volumes, and those that the points which might go along link to them.
+  Keys linked_to(Keys keys) const {
+    for (size_t known = 0; std::exchange(known, keys.size()) != keys.size();) {
+      for (const auto& [name, point] : points_)
+        if ((point.has_label || point.has_volume) && has_any(point, keys)) add_keys(point, keys);
+    }
+    return keys;
+  }
+
+  bool is_of_machine_that_stays(const Point& point) {
+    if (departure_.snapshot != 0 || map_.cluster.feature_level < level_of_whole_histories)
+      return false;
+    if (!foreign_) {
+      const Keys own = linked_to(moving_);
+      Keys keys;
+      for (const auto& [name, other] : points_)
+        if ((!other.has_label || other.is_retired) && !has_any(other, own)) add_keys(other, keys);
+      foreign_ = linked_to(std::move(keys));
+    }
+    return has_any(point, *foreign_);
+  }
 
   bool goes(const Point& point) {
     if (point.is_taken) return false;
@@ -97,6 +136,7 @@ class PointsAlong {
       return false;
     if (point.has_label == point.has_volume || SP_PLANTED_BUG(departure_takes_points_by_label))
       return point.has_label;
+    if (point.has_label && is_of_machine_that_stays(point)) return false;
     return std::ranges::none_of(
         point.snapshots, [this](const Volume* row) { return stays(tag_value(*row, "vc-volume")); });
   }
@@ -116,7 +156,8 @@ class PointsAlong {
   const Map& map_;
   const Departure& departure_;
   const OtherDepartures& others_;
-  std::set<std::string> moving_;
+  Keys moving_;
+  std::optional<Keys> foreign_;  // of the machines that stay
   std::optional<std::unordered_set<std::string>> living_;
   // By label, slot, and the cluster that took it.
   std::map<std::tuple<std::string, std::string, ClusterId>, Point> points_;

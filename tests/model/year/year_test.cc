@@ -19,8 +19,7 @@ uint64_t setting(const char* name, uint64_t otherwise) {
 void live_years(bool with_customers, std::initializer_list<const char*> must_happen,
                 StoreUse store_use = StoreUse::none) {
   constexpr uint64_t years_in_ci = 4;
-  const uint64_t first = setting("SP_FIRST_YEAR", with_customers ? 2 : 1),
-                 years = setting("SP_YEARS", years_in_ci);
+  const uint64_t first = setting("SP_FIRST_YEAR", 1), years = setting("SP_YEARS", years_in_ci);
   Tally tally;
   for (uint64_t seed = first; seed < first + years; ++seed) {
     std::string wrong;
