@@ -488,7 +488,8 @@ class Run {
       const auto answer = ask("SpStatus");
       if (!answer) return wrong_.empty() ? "status: nobody answers" : wrong_;
       const std::string wrong =
-          answer->ok() ? finding_without_cause(cluster_, answer->data) : answer->text;
+          answer->ok() ? finding_without_cause(cluster_, answer->data, knobs_[Knob::w_clock] != 0)
+                       : answer->text;
       if (answer->ok() && wrong.empty()) return "";
       if (cluster_.world.now() >= until) return "status: although all has healed, " + wrong;
       if (advance([] { return false; }, seconds(1)); !wrong_.empty()) return wrong_;

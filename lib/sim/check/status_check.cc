@@ -53,10 +53,15 @@ bool is_left(const Cluster& cluster, const api::Value& finding) {
 
 }  // namespace
 
-std::string finding_without_cause(const Cluster& cluster, const api::Value& status) {
-  for (const api::Value& finding : status["warnings"].elements())
+std::string finding_without_cause(const Cluster& cluster, const api::Value& status,
+                                  bool clocks_were_wrong) {
+  for (const api::Value& finding : status["warnings"].elements()) {
+    const std::string code = finding["code"].text_or_empty();
+    // Nobody knows the age of a scrub that a wrong clock has dated.
+    if (code == "SCRUB-LATE" && clocks_were_wrong) continue;
     if (finding["severity"].text_or_empty() != "note" && !is_left(cluster, finding))
-      return finding["code"].text_or_empty() + ": " + finding["text"].text_or_empty();
+      return code + ": " + finding["text"].text_or_empty();
+  }
   return "";
 }
 

@@ -11,6 +11,7 @@ namespace sp::sim {
 class Cluster;
 
 // The first finding above a note in this answer to SpStatus that has no cause, or nothing.
-std::string finding_without_cause(const Cluster& cluster, const api::Value& status);
+std::string finding_without_cause(const Cluster& cluster, const api::Value& status,
+                                  bool clocks_were_wrong);
 
 }  // namespace sp::sim

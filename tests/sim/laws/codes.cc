@@ -52,7 +52,7 @@ const std::vector<CodeElsewhere> codes_elsewhere = {
     {"SAFEGUARD", "sim/system/safeguards_test.cc", "is left out",
      R"(!status_says(rig, "SAFEGUARD"))"},
     // Needs a real kernel whose ublk devices cannot grow. `make soak` runs it in a guest.
-    {"DEVICE-SMALL", "system/guest_grow.sh", "wait_for is_reported", "! is_reported"},
+    {"DEVICE-SMALL", "system/device_events.sh", "wait_for is_called_small", "! is_called_small"},
 };
 
 std::vector<SimulatedCode> simulated_codes() {

@@ -249,8 +249,8 @@ const std::vector<SimulatedCode> codes_of_disks = {
 
 const std::vector<SimulatedCode> codes_of_data = {
     {"DATA-LOST", data_lost, with_small_disks},
-    {"SETS-DOWN", without_any_server},
-    {"WRITES-WAIT", without_two_servers},
+    {"SETS-DOWN", without_any_server, with_load},
+    {"WRITES-WAIT", without_two_servers, with_load},
     {"COPIES-MISSING", without_one_server},
     {"COPIES-CROWDED", drive_in_other_node},
     {"MIN-COPIES", min_copies},
