@@ -484,13 +484,16 @@ class Run {
 
   std::string status_at_rest() {
     const io::Instant until = cluster_.world.now() + status_limit;
-    for (;;) {
+    for (bool has_reloaded = false;;) {
       const auto answer = ask("SpStatus");
       if (!answer) return wrong_.empty() ? "status: nobody answers" : wrong_;
       const std::string wrong =
           answer->ok() ? finding_without_cause(cluster_, answer->data, knobs_[Knob::w_clock] != 0)
                        : answer->text;
       if (answer->ok() && wrong.empty()) return "";
+      // The faults may have swallowed the reload after a change of an address.
+      if (wrong.starts_with("NETWORK-") && !std::exchange(has_reloaded, true))
+        cluster_.administrate(Management::post("SpNodesReload", "{}"));
       if (cluster_.world.now() >= until) return "status: although all has healed, " + wrong;
       if (advance([] { return false; }, seconds(1)); !wrong_.empty()) return wrong_;
     }
