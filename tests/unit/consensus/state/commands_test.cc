@@ -250,6 +250,7 @@ TEST_CASE("primaries report activations, promotions and complaints") {
                 "not recovering in an activated");
   {
     World cut;
+    cut.done(RaiseFeatureLevel{12});
     const std::vector<DiskId> disks = cut.set().acting;
     for (const DiskId disk : disks) cut.done(SetEvict{id, cut.set().epoch, disk, false, true});
     CHECK(cut.set().acting == std::vector{disks[0], disks[1]});  // they are still complete
