@@ -250,7 +250,6 @@ TEST_CASE(
 
 TEST_CASE("a volume does not stand still while the copy of its client is served") {
   ClusterSetup setup = one_volume();
-  setup.sets = 1;  // another primary would tell the original that it is fenced
   Cluster cluster(81, setup);
   REQUIRE_EQ(cluster.start(), "");
   const Cluster::ClientProcess& original = cluster.clients[0];
@@ -261,8 +260,11 @@ TEST_CASE("a volume does not stand still while the copy of its client is served"
       REQUIRE_EQ(copies.check(), "");
     }
   };
-  // The copy is the first to reach the restarted beacon.
-  original.host->pause(4s);
+  // The original stops with open requests, and so does not learn that it is fenced.
+  run(cluster, 300ms);
+  original.host->hold_sends(60s);
+  run(cluster, 200ms);
+  original.host->pause(60s);
   cluster.end_beacon(cluster.node(original.node), Death::process);
   cluster.start_beacon(cluster.node(original.node));
   copies.copy_client(0, 60s);

@@ -113,7 +113,7 @@ TEST_CASE("a disk that a set needs to take writes stays in use, however slow") {
   REQUIRE_EQ(report.news.disks.size(), 1);
   CHECK_GT(report.news.disks[0].latency_us, 50'000);
   CHECK(report.news.disks[0].verdict.fault.starts_with("it is slow"));
-  CHECK(report.news.disks[0].verdict.why_kept.find("is needed") != std::string::npos);
+  CHECK(report.news.disks[0].verdict.why_kept.find("needs it") != std::string::npos);
   REQUIRE(rig.write(1, 12).ok());
 }
 

@@ -326,7 +326,7 @@ TEST_CASE("a difference that broke off is begun anew when its base is gone") {
   rig.check_arrived();
 }
 
-TEST_CASE("a transfer that broke off is begun anew when its volume was resized") {
+TEST_CASE("a transfer that broke off goes on, because its volume cannot be resized") {
   Rig rig;
   rig.create("a", 1000);
   rig.write("a", 0, 1000, 1);
@@ -337,9 +337,9 @@ TEST_CASE("a transfer that broke off is begun anew when its volume was resized")
     return row.second.tags.contains(replicate::token_tag);
   });
   REQUIRE(landing != rig.map().volumes.end());
-  REQUIRE(rig.call("VolumeUpdate/" + landing->second.name, R"({"sizeAdd":4096})").ok());
+  CHECK_FALSE(rig.call("VolumeUpdate/" + landing->second.name, R"({"sizeAdd":4096})").ok());
   rig.settle();
-  CHECK_EQ(sent(rig.run()), "full 1000");
+  CHECK_NE(sent(rig.run()), "full 1000");
   rig.check_arrived();
 }
 
