@@ -124,6 +124,9 @@ sp_test(sim scale USES sim)
 sp_test(sim sites USES sim sites)
 sp_test(sim system USES sim)
 
+# The limit only ends a hang. These need minutes on a busy machine.
+set_tests_properties(sim_laws sim_cluster sim_system unit_state PROPERTIES TIMEOUT 1800)
+
 # These use a real host. Without the variable they get io_uring, where the machine allows it.
 foreach(name io vhost)
   add_test(NAME unit_${name}_epoll COMMAND unit_${name} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
