@@ -12,7 +12,7 @@
 
 namespace sp::map {
 
-constexpr uint32_t level_of_care = 8, level_of_allowed_reads = 10;
+constexpr uint32_t level_of_care = 8;
 
 // Its copies go to other disks while it serves; then it holds nothing.
 enum class Drain : uint8_t { off = 1, on = 2, paused = 3 };

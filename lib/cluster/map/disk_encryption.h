@@ -13,8 +13,6 @@
 
 namespace sp::map {
 
-constexpr uint32_t level_of_encryption = 9;
-
 struct DiskEncryption {
   DiskId disk = 0;
   bool wanted = false;       // an administrator has named this disk. The server reports the rest

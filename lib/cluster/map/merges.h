@@ -18,7 +18,6 @@
 
 namespace sp::map {
 
-constexpr uint32_t level_of_merges = 4;        // the feature level that they came with
 constexpr uint32_t merges_per_group_max = 64;  // at a time
 
 struct Merge {

@@ -16,8 +16,6 @@ namespace sp::map {
 
 struct Map;
 
-constexpr uint32_t level_of_premises = 8;
-
 // All of a volume or snapshot by which anybody decides that it goes.
 struct Seen {
   VolumeId volume = 0;

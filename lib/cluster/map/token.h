@@ -18,7 +18,7 @@ namespace sp::map {
 
 struct Map;
 
-constexpr uint32_t level_of_tokens = 9, level_of_volumes_elsewhere = 10;
+constexpr uint32_t level_of_volumes_elsewhere = 10;
 constexpr uint32_t level_of_token_computers = 12;
 constexpr uint32_t tokens_max = 16384;
 constexpr uint32_t first_token_id = 1;

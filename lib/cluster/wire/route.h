@@ -27,7 +27,6 @@ struct AddressBook {
   uint32_t drained_networks = 0;
   bool operator==(const AddressBook&) const = default;
 
-  // It has no nodes below map::level_of_networks.
   static AddressBook of(const map::Map& map);
   // `known` is an address of the peer. It gives the port, and is the only way to an unlisted node.
   Route route(const Identity& self, ServiceId peer, const io::Address& known) const;

@@ -50,7 +50,7 @@ struct RetrimReply {
 
 // To the server of a disk: it is to use this journal, or none if the path is empty. The reply comes
 // when that is so.
-constexpr uint32_t level_of_journals = 11, journal_path_bytes_max = 255;
+constexpr uint32_t journal_path_bytes_max = 255;
 struct SetJournal {
   DiskId disk = 0;
   std::string path;
