@@ -26,10 +26,11 @@ namespace {
 
 Status choose_bug(const std::string& name) {
   if (name.empty()) return {};
-  const auto bug = planted_bug_of(name);
-  if (!bug) return Error(Code::invalid, "--plant: no bug '" + name + "'; see --list-planted");
+  const auto bugs = planted_bugs_of(name);
+  if (bugs.empty())
+    return Error(Code::invalid, "--plant: no bug '" + name + "'; see --list-planted");
 #ifdef SP_PLANTED
-  planted_bug = *bug;
+  planted_now = bugs;
   return {};
 #else
   return Error(Code::invalid,

@@ -1,4 +1,4 @@
-// The main of all test programs. In a build of planted bugs SP_PLANT names the one that is there.
+// The main of all test programs. In a build of planted bugs SP_PLANT names those that are there.
 #define DOCTEST_CONFIG_IMPLEMENT
 #include <doctest/doctest.h>
 #include <malloc.h>
@@ -18,12 +18,11 @@ int main(int argc, char** argv) {
   mallopt(M_TOP_PAD, 32 << 20);
 #ifdef SP_PLANTED
   if (const char* name = std::getenv("SP_PLANT")) {
-    const auto bug = sp::planted_bug_of(name);
-    if (!bug) {
+    sp::planted_now = sp::planted_bugs_of(name);
+    if (sp::planted_now.empty()) {
       std::fprintf(stderr, "no planted bug is called %s\n", name);
       return 0;  // whoever waits for a failure must not take this for one
     }
-    sp::planted_bug = *bug;
   }
 #endif
   return doctest::Context(argc, argv).run();

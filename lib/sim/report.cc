@@ -1,5 +1,7 @@
 #include "sim/report.h"
 
+#include <fmt/format.h>
+
 #include <cstdio>
 
 #include "platform/base/planted.h"
@@ -35,8 +37,7 @@ std::string replay_line(const RunOptions& run) {
   const auto time = std::chrono::duration_cast<std::chrono::milliseconds>(run.faults_for);
   line += " --time " + std::to_string(time.count()) + "ms";
 #ifdef SP_PLANTED
-  for (const PlantedBugRow& row : planted_bugs())
-    if (row.name == planted_bug) line += " --plant " + std::string(row.name);
+  if (!planted_now.empty()) line += fmt::format(" --plant {}", fmt::join(planted_now, ","));
 #endif
   if (run.watch)
     line +=

@@ -5,9 +5,9 @@
 // is taken and split as needed. An operation ends when its outcome is certain; trouble that waiting
 // cures (servers down, leases, new epochs) is waited out, not reported. Reported are: Code::closed
 // (detached or fenced), Code::damaged (all copies of a block are), Code::no_space, Code::invalid
-// (beyond the end after a shrink). A completed write is durable, so flush only ends after the
-// writes that were completed before it; they are durable already. Completions run on the reactor,
-// never inside the call. Memory given must stay valid until completion.
+// (beyond the end after a shrink), Code::io (a server refuses it, or its memory has changed). A
+// completed write is durable, so flush only ends after the writes that were completed before it.
+// Completions run on the reactor, never inside the call. Memory given must stay valid until then.
 #pragma once
 #include <cstdint>
 #include <memory>

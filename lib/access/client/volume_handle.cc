@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "access/client/volume_impl.h"
+#include "platform/base/planted.h"
 
 namespace sp::client {
 
@@ -164,6 +165,9 @@ uint64_t VolumeHandle::operations_open() const { return held_count() + engine_->
 VolumeCounters VolumeHandle::counters() const {
   VolumeCounters counters = engine_->counters();
   counters.in_flight += held_count();
+  if (SP_PLANTED_BUG(client_counts_wait_for_limit) && !held_.empty())
+    counters.standstill_ms = counters.oldest_request_ms = static_cast<uint64_t>(
+        (host_.clock.now() - held_.front().since) / std::chrono::milliseconds(1));
   return counters;
 }
 
