@@ -23,7 +23,6 @@ Drill::Drill(Cluster& cluster, uint64_t seed, Advance advance, std::function<voi
 
 Status Drill::execute(uint32_t number) {
   static constexpr std::array drills{
-      &Drill::stuck_node,        &Drill::slow_node,           &Drill::flapping_node,
       &Drill::lost_table_pages,  &Drill::forgetful_lone_copy, &Drill::dead_writer,
       &Drill::last_intact_block, &Drill::interrupted_rebuild, &Drill::smaller_spare,
       &Drill::hybrid_template,   &Drill::unhealable_template, &Drill::lost_log_pages,

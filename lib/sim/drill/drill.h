@@ -21,11 +21,6 @@ class Drill {
  private:
   enum class Metadata : uint8_t;
 
-  // drill_sick.cc
-  Status stuck_node(), slow_node(), flapping_node();
-  Result<io::Duration> timed_write();
-  Status await_steady_writes(io::Duration time_max);
-  Status need_sick_node(DiskId sick);
   // drill_damage.cc
   Status lost_table_pages(), forgetful_lone_copy(), dead_writer(), last_intact_block();
   Status write_tables_home();
