@@ -40,3 +40,8 @@ wait_looks() { # condition, number of looks, pause in seconds, [quietly]
   done
   fail "never true: $1"
 }
+
+# The node whose beacon has said that it leads, in the highest term.
+leader_in() { # folder of a local cluster
+  grep -H ': leading term=' "$1"/log/beacon*.log | sed -E 's/.*beacon([0-9]+)\.log.*term=([0-9]+).*/\2 \1/' | sort -n | tail -n 1 | cut -d' ' -f2
+}

@@ -85,17 +85,13 @@ nothing_is_left() {
   done
 }
 
-leader_of() {
-  grep -H ': leading term=' "$dir/$1"/log/beacon*.log | sed -E 's/.*beacon([0-9]+)\.log.*term=([0-9]+).*/\2 \1/' | sort -n | tail -n 1 | cut -d' ' -f2
-}
-
 move_and_kill() { # source|destination|host, service or all, step
   local to=$(((owner + 1) % count)) victim=$owner pids mover
   [ "$1" != destination ] || victim=$to
   case $2 in
     block) pids=("${block_pids[0]}") ;;
     all) mapfile -t pids < <(cat "$dir/$victim"/run/*.pid) ;;
-    beacon) pids=("$(cat "$dir/$victim/run/beacon$(leader_of "$victim").pid")") ;;
+    beacon) pids=("$(cat "$dir/$victim/run/beacon$(leader_in "$dir/$victim").pid")") ;;
     *) pids=("$(cat "$dir/$victim/run/$2$(at "$victim" sp-status --json | jq .cluster.activeMgmt).pid")") ;;
   esac
   [ "$(ps -o stat= -p "${pids[*]}" | grep -cv Z)" = "${#pids[@]}" ] || fail "a process has ended by itself"

@@ -68,7 +68,7 @@ one_fault() {
       wait_for "[ \"\$(requests)\" -gt $((asked + 600)) ] || ! kill -0 $fio 2>/dev/null"
       open_way 4 "$node"; open_way "$node" 4 ;;
     9) what="the leading beacon cut off"
-      any=$(leader)
+      any=$(leader_in "$dir/cluster")
       [ -n "$any" ] || fail "no beacon has said that it leads"
       what="$what (node $any)"
       isolate "$any"; a_while; join "$any" ;;
@@ -93,11 +93,6 @@ stand_still() {
   kill -STOP "$pid"
   a_while
   kill -CONT "$pid"
-}
-# The node whose beacon leads in the highest term.
-leader() {
-  grep -H ' leading' "$dir"/cluster/log/beacon?.log | grep -v 'no longer' |
-    sed -nE 's/.*beacon(.)\.log:.*term[=:" ]+([0-9]+).*/\2 \1/p' | sort -n | tail -n 1 | cut -d' ' -f2
 }
 
 serve_volume() { # node, volume, options: an NBD socket at $dir/NODE-VOLUME.sock
