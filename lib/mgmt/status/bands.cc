@@ -53,14 +53,7 @@ class BandFindings {
   }
 
   void find(const CodedFigures& figures, Findings& findings) const {
-    if (!down_.bands.empty())
-      findings
-          .critical(FindingCode::bands_down,
-                    fmt::format("{} fewer than {} columns, and reads of what the others held "
-                                "wait{}{}",
-                                subject(down_, "has", "have"), coding_.data, causes(down_),
-                                volumes_text(down_)))
-          .of_disks(down_.away);
+    if (!down_.bands.empty()) find_down(findings);
     for (const auto& [how, trouble] : lacking_)
       findings
           .warn(FindingCode::columns_missing,
@@ -87,6 +80,19 @@ class BandFindings {
 
  private:
   const std::string& name() const { return map_.groups.at(coding_.group).template_name; }
+  void find_down(Findings& findings) const {
+    const std::vector<std::string> names = volumes_in(down_);
+    const std::string harm =
+        names.empty()
+            ? causes(down_) + "; no volume or snapshot has pieces there"
+            : fmt::format(", and reads of what the others held wait{}; pieces of {} are there",
+                          causes(down_), some_of(names, 3));
+    findings
+        .add(names.empty() ? Severity::warning : Severity::critical, FindingCode::bands_down,
+             fmt::format("{} fewer than {} columns{}", subject(down_, "has", "have"), coding_.data,
+                         harm))
+        .of_disks(down_.away);
+  }
   bool is_expected(const BandState& state) const {
     return state.lost == 0 && std::ranges::all_of(state.away, [this](DiskId disk) {
              const auto row = map_.disks.find(disk);
@@ -119,13 +125,12 @@ class BandFindings {
         return text + fmt::format(" (disk {} waits: {})", disk, task->second.waits_for);
     return text;
   }
-  std::string volumes_text(const BandTrouble& trouble) const {
+  std::vector<std::string> volumes_in(const BandTrouble& trouble) const {
     std::vector<SetId> sets;
     for (const uint16_t band : trouble.bands)
       for (uint32_t position = 0; position < coding_.data; ++position)
         sets.push_back(map::set_of_band({coding_.group, band}, coding_.data, position));
-    const std::vector<std::string> names = volumes_on(map_, sets);
-    return names.empty() ? "" : "; pieces of " + some_of(names, 3) + " are there";
+    return volumes_on(map_, sets);
   }
 
   const map::Map& map_;

@@ -143,6 +143,10 @@ TEST_CASE("bands say what they lack, and how many more losses they stand") {
   CHECK(bench.finds("(band 1) has fewer than 2 columns"));
   CHECK(bench.finds("BANDS-DOWN"));
   CHECK_FALSE(bench.data("GET", "DiskLosses/400").elements().empty());
+  CHECK(bench.finds("and reads of what the others held wait"));
+  map.volumes.clear();
+  CHECK(bench.finds("BANDS-DOWN"));
+  CHECK_FALSE(bench.finds(R"("critical")"));
 }
 
 TEST_CASE("crowded bands and bad stripes are found, and planned work is not") {
