@@ -30,6 +30,7 @@ map::Node row_of(const cli::NodeConfig& node) {
   row.id = node.id;
   row.name = node.name;
   row.fault_set = node.fault_set;
+  row.room = node.room;
   row.voting = node.voting;
   row.address = io::Address{node.address, node.beacon_port}.text();
   row.other_addresses = map::other_addresses_text(node.other_addresses);

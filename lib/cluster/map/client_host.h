@@ -32,6 +32,7 @@ struct ClientHost {
   // Of a guest (map/guest.h): the member that it belongs to, and its number there.
   ClusterId home = 0;
   ClientId home_client = 0;
+  std::string room{};  // map/rooms.h; empty: it is in neither
 };
 
 template <class V, class R>
@@ -43,6 +44,7 @@ void fields(V& v, R& row) {
   v("address", row.address);
   v.since(9, "home", row.home);
   v.since(9, "home_client", row.home_client);
+  v.since(12, "room", row.room);
 }
 
 // Commands of an administrator
@@ -53,6 +55,12 @@ struct AddHost {
   std::string name;
   std::string key;
   int64_t until_ms = 0;
+  std::string room{};
+};
+// The room must be that of a node, or empty.
+struct SetHostRoom {
+  NodeId host = 0;
+  std::string room;
 };
 // Deletes the host and its key. Without force it is refused while volumes are attached there.
 struct RemoveHost {

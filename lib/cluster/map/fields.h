@@ -84,6 +84,7 @@ void fields(V& v, R& row) {
   v("up", row.up);
   v("address", row.address);
   v.since(9, "other_addresses", row.other_addresses);
+  v.since(12, "room", row.room);
 }
 
 template <class V, SameRow<Service> R>

@@ -88,6 +88,7 @@ struct Node {
   bool up = false;
   std::string address;            // of its beacon
   std::string other_addresses{};  // on networks 2 and higher: see map/node_addresses.h
+  std::string room{};             // map/rooms.h; empty: it is in neither
 };
 
 struct Service {

@@ -40,6 +40,7 @@ struct NetworkNews {
   uint32_t reloads = 0;       // the last map::Cluster::reloads for which it has read the file
   std::string trouble;        // why it has kept its earlier addresses
   std::vector<WayNews> ways;  // of each pair of nodes, the one that has dialled reports
+  std::string room{};         // from its own sp.toml too; from protocol version 13 on
 };
 
 // What the leading beacon knows of a link between two nodes (consensus/beacon/link_watch.h).

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/rooms.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/system_ties.h"
 #include "consensus/state/tenants.h"
@@ -74,7 +75,18 @@ Status apply_one(Draft& draft, const map::AddHost& command) {
   SP_CHECK(check_client_host_name(draft.map(), command.name));
   SP_TRY(const NodeId number, number_for_host(draft, command.host));
   draft.edit<map::ClientHost>(number) = {.id = number, .name = command.name};
+  SP_CHECK(apply_one(draft, map::SetHostRoom{number, command.room}));
   return apply_one(draft, map::InviteNode{number, command.key, std::nullopt, command.until_ms});
+}
+
+Status apply_one(Draft& draft, const map::SetHostRoom& command) {
+  if (draft.find<map::ClientHost>(command.host) == nullptr) return no_client_host(command.host);
+  if (!command.room.empty() && map::nodes_in(draft.map(), command.room) == 0)
+    return Error(Code::not_found, fmt::format("no node is in room '{}'; 'sp-node list' shows the "
+                                              "rooms",
+                                              printable_host_text(command.room)));
+  draft.edit<map::ClientHost>(command.host).room = command.room;
+  return {};
 }
 
 Status apply_one(Draft& draft, const map::RemoveHost& command) {

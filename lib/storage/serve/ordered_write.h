@@ -26,7 +26,7 @@ struct OrderedWrite {
   GrantNumber grant = 0;        // for the answer to that request
   uint64_t idle_link = 0;       // of the end of an idle grant: reads over this link need not wait
   io::Instant since;
-  std::array<io::Duration, limits::copies_max> acked_after{};  // by the first acting copies
+  std::array<io::Duration, limits::copies_in_rooms> acked_after{};  // by the first acting copies
   Ticket ticket;
   // When the copy at this place was asked. The primary's own disk has place 0.
   io::Instant asked(size_t place) const { return place == 0 ? since : since + told_after; }

@@ -138,6 +138,7 @@ std::string show_config(const Config& config) {
       out += fmt::format("other_addresses = [\"{}\"]\n", fmt::join(node.other_addresses, "\", \""));
     if (!node.fault_set.empty())
       out += fmt::format("fault_set = {}\n", toml_string(node.fault_set));
+    if (!node.room.empty()) out += fmt::format("room = {}\n", toml_string(node.room));
     out += fmt::format("voting = {}\nmgmt = {}\n", node.voting, node.mgmt) + show_client(node);
     if (!node.disk_secret.empty())
       out += fmt::format("disk_secret = {}\n", toml_string(node.disk_secret));

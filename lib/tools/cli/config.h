@@ -58,6 +58,7 @@ struct NodeConfig {
   io::ReactorKind reactor = io::ReactorKind::automatic;
   std::string block_way{};              // "ublk", "nbd" or "fuse"; empty: sp-block chooses
   std::vector<std::string> journals{};  // paths of the journals of its hard disks
+  std::string room{};                   // empty: it is in neither of two rooms
 };
 
 struct Config {

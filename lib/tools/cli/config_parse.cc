@@ -510,6 +510,8 @@ void read_node(Faults& faults, const toml::table& table, const std::string& name
   section.port("stat_port", node.stat_port);
   if (section.text("fault_set", node.fault_set) && !good_name(node.fault_set))
     section.wrong(*table.get("fault_set"), "fault_set", "of letters, digits, '_', '-' and '.'");
+  if (section.text("room", node.room) && !good_name(node.room))
+    section.wrong(*table.get("room"), "room", "of letters, digits, '_', '-' and '.'");
   section.boolean("voting", node.voting);
   section.boolean("mgmt", node.mgmt);
   if (section.text("disk_secret", node.disk_secret) && !parse_secret_source(node.disk_secret))

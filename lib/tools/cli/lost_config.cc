@@ -38,6 +38,7 @@ NodeConfig node_of(const map::Node& row) {
   node.id = row.id;
   node.name = row.name;
   node.fault_set = row.fault_set;
+  node.room = row.room;
   node.voting = row.voting;
   if (const auto address = io::Address::parse(row.address); address.ok()) {
     node.address = address->host;
