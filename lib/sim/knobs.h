@@ -48,6 +48,7 @@ class Knobs {
   std::string text() const;  // all of them, in one line
 
  private:
+  void fit_to_rooms(const Pins& pins);
   void make_room_for_drill(const Pins& pins);
   void make_room_for_coding(const Pins& pins);
 

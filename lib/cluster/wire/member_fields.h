@@ -124,6 +124,7 @@ SP_FIELDS(WayNews) {
 SP_FIELDS(NetworkNews) {
   c.text(m.address, address_max), c.text(m.other_addresses, address_max), c(m.reloads);
   c.text(m.trouble, reply_text_max), c.list(m.ways, limits::nodes_max * limits::networks_max);
+  c.since(13, m.room);
 }
 
 SP_FIELDS(BadLink) {

@@ -42,6 +42,7 @@ struct ClusterProcesses {
     std::vector<std::string> other_ips;  // as its sp.toml has them now
     bool voting = false;                 // at first
     bool belongs = true;                 // its processes are to run
+    std::string room;                    // where it stands; empty: in neither
     BeaconProcess beacon;
     std::optional<ServerProcess> server;
     std::vector<uint32_t> clients;  // positions in `clients`

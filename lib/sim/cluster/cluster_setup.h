@@ -21,6 +21,10 @@ enum class LoadChoice : uint8_t { stamps, journal, database, mixed };
 struct ClusterSetup {
   uint32_t storage_nodes = 3;
   bool witness = false;
+  // Odd nodes are in the room "east", even ones in "west", and the witness in neither.
+  bool rooms = false;
+  bool names_rooms = true;  // with `rooms`: sp.toml has them from the start
+  io::Duration room_round_trip{}, witness_round_trip{};
   uint32_t management = 1;  // services, on the first nodes
   uint32_t client_nodes = 2;
   bool clients_on_storage = false;  // there are no client nodes: the first so many storage nodes

@@ -355,6 +355,12 @@ void SimNet::set_extra_delay(const std::string& from, const std::string& to, Dur
   link.extra_mean_ns = mean.count();
 }
 
+void SimNet::set_distance(const std::string& a, const std::string& b, Duration one_way) {
+  const uint32_t one = state_->node_named(a), other = state_->node_named(b);
+  state_->link(one, other).distance_ns = one_way.count();
+  state_->link(other, one).distance_ns = one_way.count();
+}
+
 void SimNet::set_garbling(const std::string& from, const std::string& to, double probability) {
   state_->link(state_->node_named(from), state_->node_named(to)).garbling = probability;
 }

@@ -23,7 +23,7 @@ int64_t SimNet::State::draw_delay(uint32_t from, uint32_t to) {
   if (on.extra_base_ns + on.extra_mean_ns > 0)
     base +=
         on.extra_base_ns + sim_exponential(core.net_random, static_cast<double>(on.extra_mean_ns));
-  return base + sim_exponential(core.net_random, mean);
+  return base + on.distance_ns + sim_exponential(core.net_random, mean);
 }
 
 double SimNet::State::draw_slowness() {

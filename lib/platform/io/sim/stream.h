@@ -103,6 +103,7 @@ struct SimNet::State {
     int64_t clogged_until_ns = 0;
     int64_t held_until_ns = 0;  // of connections that were held
     int64_t extra_base_ns = 0, extra_mean_ns = 0;
+    int64_t distance_ns = 0;
     double garbling = 0;
     double slowness = 1;  // for good
     bool flows(int64_t now_ns) const {

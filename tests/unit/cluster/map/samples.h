@@ -258,6 +258,7 @@ inline std::vector<Command> samples() {
   for (const Command& command : member_samples()) all.push_back(command);
   all.push_back(NoteReach{1, 2, "a"});
   all.push_back(NoteOutage{3});
+  all.push_back(SetHostRoom{1024, "r"});
   return all;
 }
 
