@@ -121,6 +121,8 @@ SP_FIELDS(WayNews) {
   c(m.for_ms), c(m.round_trip_us), c(m.resent);
 }
 
+SP_FIELDS(RoomName) { c.text(m.text, limits::name_bytes_max); }
+
 SP_FIELDS(NetworkNews) {
   c.text(m.address, address_max), c.text(m.other_addresses, address_max), c(m.reloads);
   c.text(m.trouble, reply_text_max), c.list(m.ways, limits::nodes_max * limits::networks_max);

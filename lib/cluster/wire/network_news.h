@@ -33,6 +33,10 @@ struct WayNews {
   uint64_t resent = 0;  // TCP segments, in both directions
 };
 
+struct RoomName {
+  std::string text;
+};
+
 struct NetworkNews {
   // From the node's own sp.toml, as in map::Node. `address` is empty if the node has not reported.
   std::string address;
@@ -40,7 +44,7 @@ struct NetworkNews {
   uint32_t reloads = 0;       // the last map::Cluster::reloads for which it has read the file
   std::string trouble;        // why it has kept its earlier addresses
   std::vector<WayNews> ways;  // of each pair of nodes, the one that has dialled reports
-  std::string room{};         // from its own sp.toml too; from protocol version 13 on
+  RoomName room{};            // from its own sp.toml too; from protocol version 13 on
 };
 
 // What the leading beacon knows of a link between two nodes (consensus/beacon/link_watch.h).
