@@ -83,8 +83,8 @@ struct MaintenanceSet {
     v("nodeId", node, as_node_id);
     v("duration", duration_s, as::range(1, duration_s_max));
     v("force", force, as::optional);
-    v("minOkReplicas", copies_min, as::range(0, limits::copies_max));
-    v("maxReplicationDecrease", copies_away_max, as::range(0, limits::copies_max));
+    v("minOkReplicas", copies_min, as::range(0, limits::copies_in_rooms));
+    v("maxReplicationDecrease", copies_away_max, as::range(0, limits::copies_in_rooms));
     v("votingSafetyMargin", voters_spare, as::range(0, limits::nodes_max));
     v("maxNodesInMaintenance", nodes_max, as::range(1, limits::nodes_max));
     v("description", description, as::optional);
