@@ -12,12 +12,14 @@ struct SpNodeAdd {
   NodeId id = 0;
   std::string name{}, address{}, fault_set{};
   std::optional<bool> voting{};  // by default true
+  std::string room{};
   void fields(Schema& v) {
     v("id", id, as_node_id);
     v("name", name);
     v("address", address);
     v("faultSet", fault_set, as::optional);
     v("voting", voting);
+    v("room", room, as::optional);
   }
 };
 
@@ -83,8 +85,8 @@ struct MaintenanceSet {
     v("nodeId", node, as_node_id);
     v("duration", duration_s, as::range(1, duration_s_max));
     v("force", force, as::optional);
-    v("minOkReplicas", copies_min, as::range(0, limits::copies_max));
-    v("maxReplicationDecrease", copies_away_max, as::range(0, limits::copies_max));
+    v("minOkReplicas", copies_min, as::range(0, limits::copies_in_rooms));
+    v("maxReplicationDecrease", copies_away_max, as::range(0, limits::copies_in_rooms));
     v("votingSafetyMargin", voters_spare, as::range(0, limits::nodes_max));
     v("maxNodesInMaintenance", nodes_max, as::range(1, limits::nodes_max));
     v("description", description, as::optional);
@@ -97,6 +99,32 @@ struct MaintenanceComplete {
                                  needs(Role::operator_)};
   NodeId node = 0;
   void fields(Schema& v) { v("nodeId", node, as_node_id); }
+};
+
+struct SpRoomMaintenanceSet {
+  static constexpr CallInfo call{"POST", "SpRoomMaintenanceSet/{room}",
+                                 "Put all nodes of a room into maintenance.",
+                                 needs(Role::operator_)};
+  std::string room{};
+  int64_t duration_s = 0;
+  bool force = false;  // skips all checks
+  std::string description{};
+  void fields(Schema& v) {
+    v.path(room);
+    v("duration", duration_s, as::range(1, MaintenanceSet::duration_s_max));
+    v("force", force, as::optional);
+    v("description", description, as::optional);
+    v.check(description.size() <= MaintenanceSet::description_bytes_max,
+            "description: at most 200 bytes");
+  }
+};
+
+struct SpRoomMaintenanceComplete {
+  static constexpr CallInfo call{"POST", "SpRoomMaintenanceComplete/{room}",
+                                 "End the maintenance of all nodes of a room.",
+                                 needs(Role::operator_)};
+  std::string room{};
+  void fields(Schema& v) { v.path(room); }
 };
 
 struct SpNetworkDrain {

@@ -79,11 +79,23 @@ struct SpHostAdd {
   std::string name{}, public_key{};
   NodeId id = 0;  // 0: the cluster chooses it
   std::optional<int64_t> valid_s{};
+  std::string room{};
   void fields(Schema& v) {
     v("name", name);
     v("publicKey", public_key);
     v("id", id, as::optional | as::range(map::host_number_first, map::host_number_last));
     v("validSeconds", valid_s, as::range(1, ticket_s_max));
+    v("room", room, as::optional);
+  }
+};
+
+struct SpHostSetRoom {
+  static constexpr CallInfo call{"POST", "SpHostSetRoom/{host}",
+                                 "Set the room in which a host stands.", needs(Role::admin)};
+  std::string host{}, room{};  // an empty room: neither
+  void fields(Schema& v) {
+    v.path(host);
+    v("room", room, as::optional);
   }
 };
 

@@ -16,7 +16,7 @@ struct TemplateSettings {
   void fields(Schema& v) {
     v("placeTail", place_tail, as::name(NameKind::placement_group));
     v("placeHead", place_head, as::name(NameKind::placement_group));
-    v("replication", copies, as::range(1, limits::copies_max));
+    v("replication", copies, as::range(1, limits::copies_in_rooms));
     v("minCopies", min_copies, as::optional);
     v("size", size_bytes, as::size);
     limits.fields(v);

@@ -38,7 +38,7 @@ struct TemplateChoice {
     v("placeAll", place_all, as::optional | as::name(NameKind::placement_group));
     v("placeTail", place_tail, as::optional | as::name(NameKind::placement_group));
     v("placeHead", place_head, as::optional | as::name(NameKind::placement_group));
-    v("replication", copies, as::optional | as::range(1, limits::copies_max));
+    v("replication", copies, as::optional | as::range(1, limits::copies_in_rooms));
     bool reuses_server = false;
     v("reuseServer", reuses_server, as::optional);
     v.check(!reuses_server,

@@ -10,6 +10,8 @@ export const firstCommands = {
   'STATE-DIR-FULL': 'df -h',
   'CANNOT-START': 'sp-status --show-config',
   'SINGLE-POINT': 'sp-node list',
+  'ROOM-DOWN': 'sp-node list',
+  'ROOM-SETUP': 'sp-node list',
   'NODE-TWICE': 'sp-node list',
   'SERVICE-DOWN': 'systemctl list-units --all "sp-*"',
   'CLIENT-DOWN': 'sp-attach --list',
