@@ -50,6 +50,7 @@ class Knobs {
  private:
   void make_room_for_drill(const Pins& pins);
   void make_room_for_coding(const Pins& pins);
+  void make_room_for_shape(const Pins& pins);
 
   std::array<int64_t, knob_count> values_{};
 };

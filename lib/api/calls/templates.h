@@ -56,6 +56,8 @@ struct VolumeTemplateUpdate {
   TemplateSettings settings{};
   std::optional<std::string> rename{};
   bool propagate = false, force = false;
+  bool drop_copies = false;  // confirms a lower `replication`
+  bool dry_run = false;
   void fields(Schema& v) {
     v.path(name);
     v("rename", rename, as::name(NameKind::template_));
@@ -63,6 +65,8 @@ struct VolumeTemplateUpdate {
     settings.fields(v);
     v("propagate", propagate, as::optional);
     v("force", force, as::optional | as::skips_space_check);
+    v("dropCopies", drop_copies, as::optional);
+    v("dryRun", dry_run, as::optional);
   }
 };
 

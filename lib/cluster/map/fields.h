@@ -129,6 +129,7 @@ void fields(V& v, R& row) {
   v("size_bytes", row.size_bytes);
   fields(v, row.limits);
   v("allocation_group", row.group);
+  v.since(12, "min_copies_next", row.min_copies_next);
 }
 
 template <class V, SameRow<AllocationGroup> R>

@@ -43,6 +43,8 @@ struct Template {
   uint64_t size_bytes = 0;  // default size of its volumes; 0: none
   Limits limits;
   GroupId group = 0;
+  // Not 0 while copies are added. It replaces min_copies when they are complete (map/copy_count.h).
+  uint8_t min_copies_next = 0;
   bool operator==(const Template&) const = default;
 };
 

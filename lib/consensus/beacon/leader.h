@@ -246,6 +246,9 @@ class Leader {
   void judge_own_links(const LinkResults& results, map::NodeMask voters, map::NodeMask measuring);
   wire::LinkNews link_news() const;
   void acquit_disks(NodeId complainer, wire::Report& report) const;
+  // leader_seat.cc
+  void delay_own_campaigns();
+  void return_to_first_side();
   // leader_nodes.cc
   std::optional<Verdict> admit_node_command(const Held& held, std::string& why);
   std::optional<Verdict> admit_leaving(const Held& held, NodeId node, std::string& why);
@@ -271,6 +274,9 @@ class Leader {
   io::Instant served_at_{INT64_MIN / 2};
   OutageWatch outage_;
   LinkState links_;
+  io::Duration campaign_delay_{};             // that Raft was told last
+  std::optional<io::Instant> healthy_since_;  // while the leader is outside the first side
+  io::Instant health_checked_{INT64_MIN / 2};
   std::map<NodeId, NodeWatch> nodes_;
   std::map<NodeId, Service> hosts_;  // that are no nodes, whichever beacon has reported on them
   std::map<ServiceId, io::Instant> lease_end_;

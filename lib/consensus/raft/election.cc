@@ -22,6 +22,11 @@ void Raft::handle(Tick&&) {
   reset_election_deadline();
 }
 
+void Raft::handle(DelayCampaigns&& event) {
+  election_deadline_ns_ += event.by_ns - campaign_delay_ns_;
+  campaign_delay_ns_ = event.by_ns;
+}
+
 // A leader answers its own rounds: it is bound by them as any other voter is, also after it has
 // stepped down.
 bool Raft::refuses_votes() const {
@@ -44,7 +49,8 @@ void Raft::reset_election_deadline() {
       static_cast<uint64_t>(options_.election_timeout_max_ns - options_.election_timeout_min_ns);
   random_ = mix64(random_);
   const uint64_t jitter = span == 0 ? 0 : random_ % (span + 1);
-  election_deadline_ns_ = now_ns_ + options_.election_timeout_min_ns + static_cast<int64_t>(jitter);
+  election_deadline_ns_ = now_ns_ + options_.election_timeout_min_ns +
+                          static_cast<int64_t>(jitter) + campaign_delay_ns_;
 }
 
 void Raft::become_follower(Term term, NodeId leader) {

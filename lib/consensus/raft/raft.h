@@ -88,8 +88,11 @@ struct SupplySnapshot {
   SharedBytes bytes;
 };  // as snapshot_wanted asked; state exactly as of `index`; ignored above raft_snapshot_bytes_max
 struct DiskFailed {};  // stops this member for good
+struct DelayCampaigns {
+  int64_t by_ns = 0;
+};  // added to this member's election timeouts, so that others campaign first
 using Event = std::variant<Tick, Receive, Propose, ChangeMembers, Transfer, ReadBarrier, Persisted,
-                           Applied, Compact, SupplySnapshot, DiskFailed>;
+                           Applied, Compact, SupplySnapshot, DiskFailed, DelayCampaigns>;
 
 // One durable batch. To be done in the order of the fields; all of it belongs to the ticket.
 struct Persist {
@@ -221,6 +224,7 @@ class Raft {
   void handle(Compact&& event);
   void handle(SupplySnapshot&& event);
   void handle(DiskFailed&&);
+  void handle(DelayCampaigns&& event);
   Persist& batch();
   void set_hard_state(Term term, NodeId vote);
   Index append_own(EntryKind kind, std::vector<std::byte> data);
@@ -302,6 +306,7 @@ class Raft {
   int64_t heard_leader_ns_ = 0;  // also the leader's own last round: it is a voter like the others
   bool heard_leader_ = false;
   int64_t election_deadline_ns_ = 0;
+  int64_t campaign_delay_ns_ = 0;  // is part of the deadline
   std::vector<NodeId> votes_;  // granted in this campaign, own vote included once durable
   bool campaign_by_transfer_ = false;
 

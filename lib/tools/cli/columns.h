@@ -51,7 +51,8 @@ inline constexpr char templates[] =
     "name NAME, replication COPIES number, placeAll PLACE_ALL, placeTail PLACE_TAIL, "
     "placeHead PLACE_HEAD, size SIZE size, iops IOPS number, bw BANDWIDTH size, "
     "limitType LIMITS, guaranteedIops GUARANTEED number, erasure=erasure.scheme ERASURE, "
-    "erasureAfterMs=erasure.afterMs AFTER milliseconds, erasureRate=erasure.rate RATE size";
+    "erasureAfterMs=erasure.afterMs AFTER milliseconds, erasureRate=erasure.rate RATE size, "
+    "minCopies MIN_COPIES number";
 inline constexpr char template_status[] =
     "name NAME, volumesCount VOLUMES number, volumesSize VOLUMES_SIZE size, "
     "capacityPlaceAll=stored.capacity CAPACITY size, availablePlaceAll=stored.free FREE size, "
