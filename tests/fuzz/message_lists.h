@@ -95,7 +95,9 @@
   X(SetJournalReply) \
   X(CopyNote) \
   X(LinkSurvey) \
-  X(LinkRow)
+  X(LinkRow) \
+  X(AskLogs) \
+  X(LogsReply)
 
 #define SP_UNFUZZED_BODIES(X) \
   X(DetourOpen) \

@@ -10,6 +10,7 @@
 #include "cluster/wire/copy_note.h"
 #include "cluster/wire/copy_read_messages.h"
 #include "cluster/wire/drive_state_messages.h"
+#include "cluster/wire/log_messages.h"
 #include "cluster/wire/stripe_messages.h"
 #include "cluster/wire/usage_messages.h"
 #include "fuzz/message_lists.h"

@@ -7,6 +7,7 @@
 #include "cluster/wire/direct_messages.h"
 #include "cluster/wire/drive_state_messages.h"
 #include "cluster/wire/inspect_messages.h"
+#include "cluster/wire/log_messages.h"
 #include "cluster/wire/lost_messages.h"
 #include "cluster/wire/usage_messages.h"
 
@@ -63,6 +64,15 @@ SP_BODY(AskAbsent) {
 }
 
 SP_BODY(AbsentReply) { c.list(m.others, absent_objects_max); }
+
+SP_BODY(AskLogs) { c(m.volume), c(m.attachment), c(m.object); }
+
+SP_FIELDS(DiskLog) {
+  c(m.disk), c(m.uuid), c(m.opening), c(m.session), c(m.opened_at), c(m.durable_to);
+  c(m.rounds), c(m.round_ns), c(m.round_bytes), c(m.blocks_repaired), c(m.is_damaged);
+}
+
+SP_BODY(LogsReply) { c(m.is_verified), c.list(m.disks, disks_of_server_max); }
 
 SP_BODY(AskPermits) { c(m.volume), c(m.attachment), c(m.first_operation); }
 

@@ -141,6 +141,7 @@ class ServerImpl final : public Server {
   void answer_usage(const Links::Peer& from, const wire::Message& message);
   void start_disk_work(const Links::Peer& from, const wire::Message& message);
   void answer_statistics(const Links::Peer& from, uint64_t request);
+  void answer_logs(const Links::Peer& from, const wire::Message& message);
   void handle_copy(const Links::Peer& from, wire::Message message);
   void refuse_other_disk(uint64_t link, uint64_t request, const LocalDisk& disk);
   void refuse(const ClientRequest& request);

@@ -47,6 +47,15 @@ struct WriteCounts {
   uint64_t bytes_discarded = 0;  // of free space
 };
 
+// What the drive has confirmed. A position grows with each record of the log. So a drive that
+// keeps its word is opened at no less than each `durable_to` of its earlier sessions.
+struct LogMarks {
+  uint32_t session = 0;   // counts the openings of the disk for writing
+  int64_t opened_ns = 0;  // by the host's clock
+  uint64_t opened_at = 0, durable_to = 0;
+  uint64_t rounds = 0, round_ns = 0, round_bytes = 0;  // since the opening, of durable rounds
+};
+
 // One step of Store::pack.
 struct PackRequest {
   uint32_t step_blocks = limits::io_blocks_max;  // about so many are read, or written

@@ -32,6 +32,8 @@ class RoundBuilder {
   void keep_open();            // the round was capped, and is durable
   void close();                // it was sealed, and is durable
   bool has_open_records() const { return settled_ > 0; }
+  // The end of the durable records, as a position of LogMarks. `lsn`: of the open page.
+  uint64_t position(uint64_t lsn) const { return lsn * page_bytes + settled_; }
   bool is_to_be_written() const { return to_be_written_; }
   uint64_t first_lsn() const { return first_lsn_; }
   uint32_t pages() const { return static_cast<uint32_t>(used_.size()); }

@@ -45,6 +45,8 @@ void StoreImpl::submit_round() {
   round_by_flush_ = disk_->traits().volatile_cache && writes.size() > durable_commands_max;
   const bool durable = !round_by_flush_ && !SP_PLANTED_BUG(store_acknowledges_unflushed);
   round_active_ = true;
+  round_submitted_ = host_.clock.now();
+  round_bytes_ = 0;
   round_flushing_ = false;
   round_outstanding_ = static_cast<uint32_t>(writes.size());
   if (SP_PLANTED_BUG(store_counts_no_wrapped_write) &&
@@ -55,9 +57,10 @@ void StoreImpl::submit_round() {
   };
   for (const RoundBuilder::DeviceWrite& write : writes) {
     const std::span<const Bytes> pieces = builder_.pieces_of(write);
-    device_bytes_written_ += io::total_bytes(pieces);
+    round_bytes_ += io::total_bytes(pieces);
     disk_->write_gathered(write.offset, pieces, durable ? io::Durable::yes : io::Durable::no, step);
   }
+  device_bytes_written_ += round_bytes_;
   rounds_++;
   if (writes.size() == 1) rounds_of_one_command_++;
 }

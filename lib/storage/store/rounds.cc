@@ -617,7 +617,13 @@ void StoreImpl::round_durable() {
   // An open page has to be sealed, and one that held promises needs its proof then.
   bool owes_round = written && (round_capped_ || builder_.has_open_records());
   if (sealed && lanes_.has_new_lane()) owes_round = true;
-  if (written) advance_log();
+  if (written) {
+    advance_log();
+    marks_.durable_to = builder_.position(next_lsn_);
+    marks_.rounds++;
+    marks_.round_ns += static_cast<uint64_t>((host_.clock.now() - round_submitted_).count());
+    marks_.round_bytes += round_bytes_;
+  }
   settle_commits();
   packer_.round_durable();
   for (Operation* operation : round_operations_) {

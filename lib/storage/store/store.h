@@ -175,6 +175,7 @@ class Store {
   virtual PackCounts pack_counts() const = 0;
   virtual uint16_t format_minor() const = 0;
   virtual WriteCounts write_counts() const = 0;
+  virtual LogMarks log_marks() const = 0;
   virtual Space space() const = 0;  // at no cost; stats() looks at every set
   virtual Stats stats() const = 0;
   virtual std::optional<Error> failure() const = 0;

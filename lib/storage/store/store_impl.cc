@@ -66,6 +66,9 @@ void StoreImpl::start(const LogPosition& position, Done started,
   if (!SP_PLANTED_BUG(store_caps_without_nonce)) lanes_.set_nonce(host_.random.number());
   // This round seals the open page. It places no data: they might fall on the cap.
   if (!SP_PLANTED_BUG(store_opening_drops_open_page)) builder_.reopen(position.open_records);
+  marks_.session = session_;
+  marks_.opened_ns = host_.clock.now().ns;
+  marks_.opened_at = builder_.position(next_lsn_);
   builder_.begin(next_lsn_);
   const OpenedBody body{host_.clock.wall_ms()};
   builder_.append(RecordKind::opened, 0, {struct_bytes(body)});

@@ -81,6 +81,7 @@ class StoreImpl final : public Store, private ReclaimedLog {
   PackCounts pack_counts() const override;
   uint16_t format_minor() const override { return superblock_.minor; }
   WriteCounts write_counts() const override;
+  LogMarks log_marks() const override { return marks_; }
   Space space() const override;
   Stats stats() const override;
   std::optional<Error> failure() const override { return failure_; }
@@ -229,6 +230,9 @@ class StoreImpl final : public Store, private ReclaimedLog {
   bool round_capped_ = false;    // while it is formed: as far as is known
   bool round_by_flush_ = false;  // else by durable writes
   uint64_t rounds_ = 0, rounds_of_one_command_ = 0;
+  LogMarks marks_;
+  io::Instant round_submitted_;
+  uint64_t round_bytes_ = 0;
   io::Instant lazy_since_;  // when lazy_timer_ was armed
   TakenWrites taken_writes_;
   std::vector<uint64_t> relogged_crcs_;  // memory for log_again()

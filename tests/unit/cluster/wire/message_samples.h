@@ -17,6 +17,7 @@
 #include "cluster/wire/direct_messages.h"
 #include "cluster/wire/drive_state_messages.h"
 #include "cluster/wire/inspect_messages.h"
+#include "cluster/wire/log_messages.h"
 #include "cluster/wire/lost_messages.h"
 #include "cluster/wire/member_messages.h"
 #include "cluster/wire/path_messages.h"
@@ -152,6 +153,8 @@ inline void add_of_clients(std::vector<Sample>& to) {
   add(to, T::copy_read, CopyRead{{{1, 2}, 3, {4, 5}, 6, 7, {8, 9}, false}, 10, 11});
   add(to, T::ask_absent, AskAbsent{1, {2, 3}, 4, 7, {5, 6}});
   add(to, T::absent_reply, AbsentReply{{6}});
+  add(to, T::ask_logs, AskLogs{1, {2, 3}, 4});
+  add(to, T::logs_reply, LogsReply{true, {{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, false}}});
 }
 
 inline void add_of_copies(std::vector<Sample>& to) {
