@@ -46,7 +46,7 @@ struct NetworkNews {
 enum class LinkFault : uint8_t {
   cut = 1,  // `from` cannot connect to a server of `to`
   lossy,
-  slow,
+  slow,      // `from` is the end that is to blame
   on_trial,  // it works again, and is not trusted yet
   beacons,   // the leader `from` does not hear `to`, and `heard_by` does
 };

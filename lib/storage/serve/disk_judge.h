@@ -1,9 +1,10 @@
 // DiskJudge: whether a disk answers as one of its class should. Counts in, a verdict out; pure.
 //
-// Slow: in several windows in a row nearly all requests took longer than the limit of its class,
-// though it got little done: a long queue alone is load. And it takes several times as long as the
-// other disks of its class on this server: what slows all of them is not the disk. Silent: a
-// request waits for longer than any drive of its class needs to mend a sector or to start turning.
+// Slow: in several windows in a row a tenth of its requests took longer than the limit of its
+// class, or nine tenths a quarter of it, though it got little done: a long queue alone is load. And
+// it takes several times as long as the other disks of its class on this server: what slows all of
+// them is not the disk. Silent: a request waits for longer than any drive of its class needs to
+// mend a sector or to start turning.
 #pragma once
 #include <array>
 #include <optional>
@@ -27,9 +28,10 @@ constexpr DiskLimits turning_limits{std::chrono::seconds(1), std::chrono::second
                                     std::chrono::milliseconds(25)};
 
 struct DiskWindow {
-  uint64_t ended = 0;         // requests
-  io::Duration nearly_all{};  // of them took no longer
-  io::Duration each{};        // time of the disk for a small one, whatever waited beside it
+  uint64_t ended = 0;          // requests
+  io::Duration nearly_all{};   // of them took no longer
+  io::Duration each{};         // time of the disk for a small one, whatever waited beside it
+  io::Duration nearly_none{};  // of them took less
 };
 DiskWindow window_between(const io::DiskCounts& before, const io::DiskCounts& after);
 
@@ -64,11 +66,12 @@ class DiskJudge {
   // Like is_slow(), whatever the other disks do. Taking the disk out may then cure nothing.
   bool is_over_limits() const { return over_limits_ >= slow_windows; }
   io::Duration latency() const { return latency_; }  // of the last window in which anything ended
+  io::Duration limit() const { return limit_; }      // that this window has passed, if any
   void begin_anew() { slow_ = over_limits_ = 0; }
 
  private:
   uint32_t slow_ = 0, over_limits_ = 0;  // windows in a row
-  io::Duration latency_{};
+  io::Duration latency_{}, limit_{};
 };
 
 }  // namespace sp::serve

@@ -24,6 +24,7 @@ struct SimInterfaceFault {
   double loss = 0;             // of a packet: its stream waits for a retransmission
   double garbling = 0;         // of a send
   Duration delay{};
+  uint32_t payload_bytes_max = UINT32_MAX;  // like has_small_mtu, for any size
 };
 
 class SimNet {
@@ -76,7 +77,7 @@ class SimNet {
   bool flows(const std::string& from, const std::string& to) const;
   bool is_up(const std::string& from, const std::string& to) const;  // whatever holds it back
   bool is_open(const std::string& from, const std::string& to, uint16_t port) const;
-  bool all_flows() const;                                            // from any to any
+  bool all_flows() const;  // from any to any
 
   // For SimWorld.
   void add_host(uint32_t host, const std::string& ip);
