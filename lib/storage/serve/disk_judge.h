@@ -1,10 +1,10 @@
 // DiskJudge: whether a disk answers as one of its class should. Counts in, a verdict out; pure.
 //
 // Slow: in several windows in a row a tenth of its requests took longer than the limit of its
-// class, or nine tenths a quarter of it, though it got little done: a long queue alone is load. And
-// it takes several times as long as the other disks of its class on this server: what slows all of
-// them is not the disk. Silent: a request waits for longer than any drive of its class needs to
-// mend a sector or to start turning.
+// class, or nine tenths longer than a lower one, though it got little done: a long queue alone is
+// load. And it takes several times as long as the other disks of its class on this server: what
+// slows all of them is not the disk. Silent: a request waits for longer than any drive of its class
+// needs to mend a sector or to start turning.
 #pragma once
 #include <array>
 #include <optional>
@@ -20,12 +20,13 @@ struct DiskLimits {
   io::Duration latency{};  // of nearly all requests
   io::Duration silence{};
   io::Duration healthy_each{};  // see DiskWindow::each; no healthy drive under load needs more
+  io::Duration steady = io::Duration::max();  // the limit for a disk that is hardly ever quicker
 };
 // Solid state, or turning.
 constexpr DiskLimits solid_limits{std::chrono::milliseconds(200), std::chrono::seconds(5),
-                                  std::chrono::microseconds(1250)};
+                                  std::chrono::microseconds(1250), std::chrono::milliseconds(50)};
 constexpr DiskLimits turning_limits{std::chrono::seconds(1), std::chrono::seconds(10),
-                                    std::chrono::milliseconds(25)};
+                                    std::chrono::milliseconds(25), std::chrono::milliseconds(500)};
 
 struct DiskWindow {
   uint64_t ended = 0;          // requests
