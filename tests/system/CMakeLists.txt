@@ -18,6 +18,14 @@ function(sp_system name script)
   set(port ${next} PARENT_SCOPE)
 endfunction()
 
+# sp_system_on_computers(NAME SCRIPT argument...): a script that uses computers.sh needs no ports.
+function(sp_system_on_computers name script)
+  set(port 0)
+  sp_system(${name} ${script} ${ARGN})
+  set_tests_properties(system_${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 600)
+endfunction()
+
+sp_system_on_computers(setup setup_test)
 sp_system(care_tier care_tier_test)
 sp_system(care_freeze care_freeze_test)
 
