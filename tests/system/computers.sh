@@ -39,7 +39,7 @@ add_drive() { truncate -s "${3:-${drive_size:-96M}}" "$dir/$1/dev/$2"; } # compu
 furnish() { # its folder, its name
   local device
   hostname "$2"
-  for device in null zero full random urandom; do cp -a "/dev/$device" "$1/dev/"; done
+  for device in null zero full random urandom fuse loop-control; do cp -a "/dev/$device" "$1/dev/"; done
   ln -s /proc/self/fd "$1/dev/fd"
   ln -s fd/0 "$1/dev/stdin"
   ln -s fd/1 "$1/dev/stdout"
