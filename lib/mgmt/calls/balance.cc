@@ -49,7 +49,7 @@ map::BalancePlan new_balance_plan(const map::Map& map, const BalanceInput& input
     if (figures.known)
       request.columns[group] = (figures.coded + figures.wasted) / map.groups.at(group).set_count;
   request.template_name = template_name;
-  request.fill_percent_max = fill_percent_planned;
+  request.fill_percent_max = limits::fill_percent_planned;
   return map::plan_balance(map, request);
 }
 

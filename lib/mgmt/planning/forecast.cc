@@ -34,7 +34,7 @@ uint64_t capacity_of(const member::DiskReport& disk) {
   return disk.blocks_total * limits::block_bytes;
 }
 uint64_t planned_bytes(const member::DiskReport& disk) {
-  return capacity_of(disk) / 100 * fill_percent_planned;
+  return capacity_of(disk) / 100 * limits::fill_percent_planned;
 }
 
 // What the group can take, of one copy, until the first of its disks is at the limit.
@@ -345,7 +345,7 @@ uint64_t Forecast::under_way(DiskId disk) const {
 
 Status Forecast::judge(const Shift& shift, bool is_relief) {
   highest_percent_ = 0;
-  uint64_t percent_max = fill_percent_planned;
+  uint64_t percent_max = limits::fill_percent_planned;
   if (is_relief)
     for (const auto& [id, disk] : disks_)
       if (map_.disk_serves(id))
@@ -365,7 +365,7 @@ Status Forecast::judge(const Shift& shift, bool is_relief) {
             ? ""
             : fmt::format(", counting {} that are on their way there", format_size(under_way(id)));
     return Error(Code::refused, fmt::format("disk {} would be {} % full{}; the limit is {} %", id,
-                                            percent, others, fill_percent_planned));
+                                            percent, others, limits::fill_percent_planned));
   }
   return {};
 }
@@ -415,10 +415,10 @@ Status Forecast::judge_objects(const Shift& shift) const {
     if (disk == disks_.end() || more == 0 || disk->second.objects_total == 0) continue;
     const uint64_t then = disk->second.objects_used + amount_at(on_their_way, id) + more;
     const uint64_t percent = then * 100 / disk->second.objects_total;
-    if (percent > fill_percent_planned)
+    if (percent > limits::fill_percent_planned)
       return Error(Code::refused,
                    fmt::format("disk {} would be {} % full of objects; the limit is {} %", id,
-                               percent, fill_percent_planned));
+                               percent, limits::fill_percent_planned));
   }
   return {};
 }

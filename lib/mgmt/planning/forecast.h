@@ -3,7 +3,7 @@
 //
 // Under way are copies and columns that go to other disks, stripes that become copies again, and
 // volumes that move. All that comes to a disk needs room before anything has left it. The limit,
-// fill_percent_planned, lies below the fill at which clients stop. Plain values.
+// limits::fill_percent_planned, lies below the fill at which clients stop. Plain values.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -17,7 +17,6 @@
 
 namespace sp::mgmt {
 
-constexpr uint64_t fill_percent_planned = 90;
 // On the copy of a move that was begun by force: it goes on while the disks are below the limit.
 inline constexpr char forced_move_tag[] = "forced";
 

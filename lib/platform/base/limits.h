@@ -177,6 +177,8 @@ static_assert(lease_length.count() * (1 + clock_drift_max) <
 
 // From this fill of a disk on, sp-status warns and the trash is emptied early.
 constexpr uint64_t fill_percent_warning = 85;
+// No operation that moves or adds data is planned beyond this fill (mgmt/planning/forecast.h).
+constexpr uint64_t fill_percent_planned = 90;
 // Incoming work stops here, or before it would empty the trash (serve/marks.h).
 constexpr uint64_t fill_percent_incoming = 93;
 constexpr uint64_t fill_percent_beside_trash = fill_percent_warning - 1;

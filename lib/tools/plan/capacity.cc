@@ -19,7 +19,6 @@ using Disks = std::vector<DiskId>;
 
 constexpr GroupId planned_group = 1;
 constexpr uint32_t copies = 3, min_copies = 2;
-constexpr uint64_t fill_percent_rebuilt = 90;  // of the space check, sp-placement(8)
 
 // Disks that fail together.
 struct Domain {
@@ -225,7 +224,7 @@ class SchemePlanner {
     const map::PlacementResult after = map::place_group(map_, planned_group, 0, true);
     group.insert(lost.disks.begin(), lost.disks.end());
     worst.rebuildable_bytes =
-        std::min(worst.rebuildable_bytes, space_of(after, fill_percent_rebuilt));
+        std::min(worst.rebuildable_bytes, space_of(after, limits::fill_percent_planned));
     worst.rebuild_s = std::max(worst.rebuild_s, seconds_until(after, lost));
   }
 
