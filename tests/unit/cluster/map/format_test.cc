@@ -253,7 +253,7 @@ TEST_CASE("the fields of owners and moves need level 10, and keep their bytes") 
 TEST_CASE("an eviction across a broken link needs level 12, and stays one") {
   const SetEvict evict{{1, 2}, 3, 4, false, true};
   CHECK_EQ(feature_level_of(evict), 12);
-  const auto decoded = decode_command(encode(Command(evict)));
+  const auto decoded = decode(encode(Command(evict)));
   REQUIRE(decoded);
   CHECK(std::get<SetEvict>(*decoded).is_cut_off);
 }
