@@ -55,12 +55,13 @@ struct Obstacle {
 };
 
 // What forbids the healing of `disks`, which are among disks_to_heal(); nothing: the map allows it.
+// If the group spans rooms, only outages and maintenance in the rooms of `disks` count.
 std::optional<Obstacle> obstacle_to_healing(const Map& map, const std::vector<DiskId>& disks,
                                             int64_t now_ms, GroupId group = 0);
 
 // Why a set or band of the group must not get the disks `after` for the disks `before`, while
-// `healed` leave: one of those stays, or it would have fewer disks, nodes or fault sets.
-// Empty: it may.
+// `healed` leave: one of those stays, or it would have fewer disks, nodes or fault sets, or fewer
+// copies in a room. Empty: it may.
 std::string why_not_healed_to(const Map& map, GroupId group, const std::vector<DiskId>& healed,
                               const std::vector<DiskId>& before, const std::vector<DiskId>& after);
 

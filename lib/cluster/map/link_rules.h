@@ -52,6 +52,7 @@ struct Holdings {
   };
   std::vector<SetCopies> sets;
   std::vector<Columns> bands;
+  std::array<NodeMask, 2> rooms{};  // the first one first; empty unless some sets span rooms
 };
 Holdings holdings_of(const Map& map, const DiskUp& is_usable);
 
@@ -75,6 +76,11 @@ struct KeptGroup {
 // The best group that consists of one of `nodes`, its *hub*, and those that the hub reaches. So a
 // client in the group reaches each primary, at least through a server of the hub. All of `nodes` if
 // no group could write. The lowest node number wins a tie.
+//
+// With rooms, a group also loses one end of each link between the rooms that is broken, and all
+// these ends are in one room. Otherwise some sets would give up their copies in one room and some in
+// the other, and no room could go on alone. Between the rooms, the first one wins a tie, however
+// many nodes it has.
 KeptGroup best_group(const Holdings& holdings, const LinkMatrix& links, NodeMask nodes,
                      const GroupPreference& preference);
 

@@ -35,4 +35,14 @@ std::string_view first_room(const Map& map);  // empty without two rooms
 // Whether there is a distance between the nodes: they are in different rooms, or one is in neither.
 bool are_far_apart(const Map& map, NodeId a, NodeId b);
 
+// Whether a set of the group may get a copy on `to` for that on `from`. A place never changes its
+// room.
+bool keeps_room(const Map& map, const AllocationGroup& group, DiskId from, DiskId to);
+size_t copies_in(const Map& map, std::string_view room, const std::vector<DiskId>& disks);
+
+// Why the node may not have this room; empty: it may. The text goes on from "node 3 ".
+std::string why_not_room(const Map& map, NodeId node, std::string_view room);
+// Why a template may not begin to keep four copies on its disks; empty: it may.
+std::string why_not_in_rooms(const Map& map, const Template& row);
+
 }  // namespace sp::map

@@ -52,7 +52,7 @@ class Leader {
   void survey_row(NodeId from, wire::LinkRow row);
   void time_told(const wire::ClusterTime& time);    // by another one that leads
   void granted(const wire::NodeLeaseGrant& grant);  // to this node, by any leader
-  // sp.toml was read again. Only the addresses of nodes change.
+  // sp.toml was read again. Only the addresses and rooms of nodes change.
   void configure(std::vector<map::Node> nodes) { options_.nodes = std::move(nodes); }
   // What Consensus says.
   void answered(const raft::Answer& answer);

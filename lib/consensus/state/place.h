@@ -35,5 +35,7 @@ void place_with(Draft& draft, GroupId group, DiskId back, bool by_weight = false
                 DiskId columns_to = 0);
 void place_groups_with(Draft& draft, const std::set<std::string>& placement_groups, DiskId back,
                        bool by_weight = false);
+// A node has another room.
+void place_groups_in_rooms(Draft& draft);
 
 }  // namespace sp::state

@@ -67,6 +67,8 @@ class ClusterFaults {
   void cut_links(const Draws& draws);
   void cut_both(const Cluster::Node& a, const Cluster::Node& b, bool up);
   void close_port(const Draws& draws);
+  void cut_rooms(const Draws& draws);
+  void end_room(const Draws& draws);
   void heal_swizzled(const Draws& draws, int64_t ms);
   void pause(const Draws& draws);
   void lose_segments(const Draws& draws);
