@@ -75,7 +75,7 @@ check_blame() {
   local wrong
   wrong=$(jq -sr --argjson nodes "$(culprit_numbers)" '
     map(select((.code | test("^DISK-(TESTED|ERRORS|RETIRED)")) or
-      ((.code | test("^(NODE|SERVICE)-")) and .nodes - $nodes == .nodes))) | .[0].text // ""' "$1")
+      ((.code | test("^(NODE|SERVICE)-")) and .nodes != [] and .nodes - $nodes == .nodes))) | .[0].text // ""' "$1")
   [ -z "$wrong" ] || fail "$row: the status blames a healthy part: $wrong"
 }
 
