@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 build=${BUILD:-build-planted}
-bugs=([1]=leader_leaves_idle_logs_untried [2]=serve_counts_deleted_snapshots
+bugs=([1]=member_never_looks_on [2]=serve_counts_deleted_snapshots
   [3]=client_counts_wait_for_limit [4]=status_offers_no_loss [5]=refused_deletion_ends_move)
 
 with_commas() { local IFS=,; echo "$*"; }
@@ -13,7 +13,9 @@ with_commas() { local IFS=,; echo "$*"; }
 BUILD=$build BUGS=${bugs[*]} tests/planted/run.sh
 for law in "${!bugs[@]}"; do
   others=("${bugs[@]:1:law-1}" "${bugs[@]:law+1}")
+  cases="law $law*"
+  [ "$law" != 3 ] || cases+=",codes:*"
   echo "law $law, with the bugs of the other laws"
-  SP_PLANT=$(with_commas "${others[@]}") "$build/tests/sim_laws" -tc="law $law*"
+  SP_PLANT=$(with_commas "${others[@]}") "$build/tests/sim_laws" -tc="$cases"
 done
 "$build/bin/sp-sim" --plant "$(with_commas "${bugs[@]}")" --first-seed 1000 --seeds "${SEEDS:-40}"

@@ -114,6 +114,15 @@ Begin hung_medium(PathOf path_of) {
   };
 }
 
+// Only a change of the map shows that the services of the sick node keep an old one.
+void hang_system_disk_and_restart(Cluster& cluster, const Shape& shape, io::Duration time) {
+  hung_medium(system_path)(cluster, shape, time);
+  Cluster::Node& other = cluster.node(shape.sick == 2 ? 1 : 2);
+  if (other.id == shape.down) return;
+  cluster.end_server(other, Cluster::Death::process);
+  cluster.start_server(other);
+}
+
 Begin dead_medium(PathOf path_of) {
   return [path_of](Cluster& cluster, const Shape& shape, io::Duration time) {
     const std::string path = path_of(cluster, shape);
@@ -180,6 +189,7 @@ const std::vector<Trouble>& troubles() {
       {"slow journal", Part::journal, Kind::slow, bad_medium(journal_path, slow_down)},
       {"dead system disk", Part::system, Kind::broken, dead_medium(system_path)},
       {"hung system disk", Part::system, Kind::broken, hung_medium(system_path)},
+      {"hung system disk, and a restart", Part::system, Kind::broken, hang_system_disk_and_restart},
       {"slow system disk", Part::system, Kind::slow, bad_medium(system_path, slow_down)},
   };
   return all;
