@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """feature_table.py: turn the lines of features.sh on standard input into its tables.
 
-A line is row|column|kind|request|volume|rate. The column "base" starts each round of a row.
+A line is row|column|kind|request|volume|rate. The column "base" is the divisor.
 """
 
 import sys
@@ -25,20 +25,15 @@ Cell = tuple[str, str, str, str, str]  # row, column, and a load
 
 
 def read_turns(lines: Iterable[str]) -> tuple[dict[Cell, float], dict[Load, float]]:
-    """Return the median ratio of each cell, and the median rate of each plain load."""
-    ratios: dict[Cell, list[float]] = defaultdict(list)
-    bases: dict[Load, list[float]] = defaultdict(list)
+    """Return the ratio of each cell, and the median rate of each plain load."""
+    rates: dict[Cell, list[float]] = defaultdict(list)
+    plain: dict[Load, list[float]] = defaultdict(list)
     for line in lines:
         row, column, kind, request, volume, rate = line.split("|")
-        base = bases[kind, request, volume]
-        if column == "base":
-            base.append(float(rate))
-        else:
-            ratios[row, column, kind, request, volume].append(float(rate) / base[-1])
-    return (
-        {cell: median(values) for cell, values in ratios.items()},
-        {load: median(values) for load, values in bases.items()},
-    )
+        load = (kind, request, volume)
+        (plain[load] if column == "base" else rates[(row, column, *load)]).append(float(rate))
+    bases = {load: median(values) for load, values in plain.items()}
+    return {cell: median(values) / bases[cell[2:]] for cell, values in rates.items()}, bases
 
 
 def print_row(fields: Iterable[str]) -> None:
