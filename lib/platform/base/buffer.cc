@@ -9,6 +9,7 @@
 #include "platform/base/assert.h"
 #include "platform/base/buffer_source.h"
 #include "platform/base/limits.h"
+#include "platform/base/own_pages_linux.h"
 #include "platform/base/spoil.h"
 
 namespace sp {
@@ -17,6 +18,7 @@ namespace {
 
 constexpr size_t class_count = 9;             // by power-of-two capacity, 4 KiB to 1 MiB
 constexpr size_t buffers_kept_per_size = 64;  // free memory kept for reuse, per thread and size
+constexpr size_t own_pages_bytes_min = 64 << 10;
 
 size_t class_of(size_t capacity) {
   return static_cast<size_t>(std::bit_width((capacity - 1) / Buffer::alignment));
@@ -26,6 +28,14 @@ thread_local bool spoils_freed = false;
 thread_local BufferSource* thread_source = nullptr;
 // Empties this thread's pool, which only Buffer may name. Null while the thread has no pool.
 thread_local void (*empty_pool)() = nullptr;
+
+// What a burst of large requests needs beyond the pool must go back to the system. Sizes that the
+// pool does not keep stay on the heap, because each of them would cost a new mapping.
+BufferSource* source_for(size_t capacity) {
+  if (thread_source != nullptr) return thread_source;
+  return capacity >= own_pages_bytes_min && class_of(capacity) < class_count ? &own_pages()
+                                                                             : nullptr;
+}
 
 }  // namespace
 
@@ -59,7 +69,7 @@ struct Buffer::Pool {
     }
   }
   static Block* make(size_t size_bytes, size_t capacity) {
-    BufferSource* source = thread_source;
+    BufferSource* source = source_for(capacity);
     std::byte* memory = source == nullptr ? nullptr : source->take(capacity);
     if (memory == nullptr) {
       source = nullptr;
@@ -121,7 +131,7 @@ void Buffer::give_back(Head* head) noexcept {
   if (block->is_adopted) return Pool::destroy(block);
   if (spoils_freed) std::memset(head->memory, 0xdb, head->size);
   const size_t index = class_of(block->capacity);
-  if (index < class_count && block->source == thread_source) {
+  if (index < class_count && block->source == source_for(block->capacity)) {
     auto& free = pool().free[index];
     if (free.size() < buffers_kept_per_size) {
       free.push_back(block);
