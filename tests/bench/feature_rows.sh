@@ -4,7 +4,7 @@
 # shellcheck disable=SC2034,SC2154 # what features.sh sets and uses
 
 begin_cluster() { # name, MiB of a disk, options of local-cluster.sh up...
-  use "$1"
+  use_cluster "$1"
   clusters+=" $1"
   cluster up --disks 1 --size "$2M" --devices "$folder/dev" --port-base $((port += 100)) "${@:3}"
   cluster stop all --only block # a turn starts the front end that it needs
@@ -105,9 +105,9 @@ row_encrypted() {
   begin_cluster encrypted 384 --nodes 3 --encrypt
   create row near
   measure "encrypted disks" row encrypted
-  use encrypted
+  use_cluster encrypted
   cluster down
-  use sp
+  use_cluster sp
 }
 
 row_remote() {
@@ -162,13 +162,15 @@ row_degraded() {
 timed() { # name, command...
   local began=${EPOCHREALTIME/./}
   quietly "${@:2}"
-  echo "$1 $((data[large] * 1000000 / (${EPOCHREALTIME/./} - began)))"
+  echo "$1 $((copied_mib * 1000000 / (${EPOCHREALTIME/./} - began)))"
 }
 row_copying() {
+  local kind copied_mib=$((2 * data[large]))
   printf '[store:vault]\npath = %s\n' "$work/store" | sp-backup store set vault - >>"$work/log"
   printf '%s\n' '[volumecare]' 'mode = primary' 'remote = vault' '[policy:gold]' 'every = 1d' \
     'last = 9' '[template:*]' 'policy = gold' | sp-vcctl config set - >>"$work/log"
-  head -c "${data[large]}M" /dev/urandom >"$work/image"
+  for kind in ${KINDS:-read write}; do delete "base-$kind"; done
+  head -c "${copied_mib}M" /dev/urandom >"$work/image"
   for _ in $(seq "$turns"); do
     timed cp cp "$work/image" "$work/copy"
     timed import sp-volume import row "$work/image" --template near --raw
@@ -183,7 +185,7 @@ row_copying() {
     quietly sp-volume delete row --now --yes
     delete
   done >"$work/copies"
-  sort -k2n "$work/copies" | awk -v middle=$(((turns + 1) / 2)) -v mib="${data[large]}" '
+  sort -k2n "$work/copies" | awk -v middle=$(((turns + 1) / 2)) -v mib="$copied_mib" '
     ++seen[$1] == middle { rate[$1] = $2 }
     END {
       print "\n| " mib " MiB that do not compress | MiB/s | of cp |\n|---|---|---|"

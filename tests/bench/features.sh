@@ -9,7 +9,7 @@
 #   TURNS=3, TURN_MS=200     of each cell
 #   SEED=N                   draws the same sizes and offsets as the run that printed it
 #   SMALL_KIB=N, DEPTH=32    of the small requests
-#   PROGRAMS=FOLDER          measures the programs of another build
+#   OTHER=FOLDER             measures the programs in FOLDER/bin, and not those of our build
 #   BUILD=build              the folder of our build
 # shellcheck disable=SC1091,SC2034,SC2154 # what the sourced files use and set
 set -euo pipefail
@@ -17,7 +17,7 @@ shopt -s inherit_errexit
 export PATH=$PATH:/usr/sbin LC_ALL=C
 root=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(cd "$root" && realpath -m "${BUILD:-build}")
-programs=$(realpath -m "${PROGRAMS:-$build/bin}")
+ways_bench=$build/tests/bench/ways_bench
 . "$root/tests/bench/arguments.sh"
 . "$root/tests/bench/page.sh"
 . "$root/tests/bench/peer_ours.sh"
@@ -32,9 +32,9 @@ check_words KINDS "read write"
 for name in TURNS SMALL_KIB DEPTH; do check_number $name 1; done
 check_number TURN_MS 20
 check_number SEED 0
-[ -x "$programs/sp-bench" ] || refuse "there is no sp-bench in $programs: run make, or give PROGRAMS"
-ways_bench=$build/tests/bench/ways_bench
 [ -x "$ways_bench" ] || refuse "there is no $ways_bench: run ninja -C $build ways_bench"
+build=$(realpath -m "${OTHER:-$build}")
+[ -x "$build/bin/sp-bench" ] || refuse "there is no sp-bench in $build/bin: run make, or give OTHER"
 turns=${TURNS:-3} turn_ms=${TURN_MS:-200} seed=${SEED:-$RANDOM}
 ramp_ms=$((turn_ms / 4)) port=$((20000 + RANDOM % 8000))
 
@@ -58,15 +58,12 @@ disks=$work clusters=''
 finish() {
   [[ $? =~ ^(0|130|143)$ ]] || tail -n 10 "$work/log" >&2 || true
   stop_front_end || true
-  use sp
   stop_ours
   rm -rf "$work"
 }
 trap finish EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
-
-use() { use_cluster "$1" && PATH=$programs:$PATH; } # cluster
 
 # Sets `target` to the first arguments of the load program.
 open_way() { # way, volume
@@ -125,13 +122,13 @@ measure() { # title, name of the volumes, cluster
   local kind way
   for kind in ${KINDS:-read write}; do
     for _ in $(seq "$turns"); do
-      use sp
+      use_cluster sp
       turn "$1" base library "base-$kind" "$kind"
-      use "${3:-sp}"
+      use_cluster "${3:-sp}"
       for way in $ways; do turn "$1" "$way" "$way" "$2" "$kind"; done
     done
   done >>"$work/turns"
-  use sp
+  use_cluster sp
 }
 
 : >"$work/turns"
