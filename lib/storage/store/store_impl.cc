@@ -220,11 +220,11 @@ void StoreImpl::add_present(ObjectId id, uint16_t first_block, uint16_t block_co
   if (object == nullptr) return;
   const uint32_t end = std::min<uint32_t>(uint32_t{first_block} + block_count, into.size());
   for (uint32_t block = first_block; block < end;) {
-    if (object->slot(block) != no_slot)
-      into[block++] = true;
-    else
-      block = object->is_thin() || end - block > Object::chunk_blocks ? object->next_used(block)
-                                                                      : block + 1;
+    const bool is_present = object->slot(block) != no_slot;
+    if (is_present) into[block] = true;
+    const uint32_t left = end - ++block;
+    if (!is_present && left > (object->is_thin() ? 0 : Object::chunk_blocks))
+      block = object->next_used(block);
   }
 }
 
