@@ -8,6 +8,7 @@
 #include "access/attach/fd_store_linux.h"
 #include "api/fields.h"
 #include "platform/base/units.h"
+#include "platform/io/spin_policy.h"
 #include "tools/cli/daemon.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/identity.h"
@@ -54,7 +55,7 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   options.way = node.block_devices ? way : attach::Way::vhost;
   options.threads = node.block_threads;
   options.cpus = node.block_cpus;
-  options.poll = node.block_poll;
+  if (node.block_poll != io::spin_automatic) options.poll = node.block_poll;
   options.id_text = api::global_id;
   options.writes = {node.wait_for_room, node.shortcuts};
   options.folders = {.name_folder = node.block_dir,
@@ -87,6 +88,14 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
   return std::shared_ptr<void>(std::move(running));
 }
 
+// start() reports what is wrong with sp.toml.
+bool forbids_polling(const cli::ClusterOptions& cluster) {
+  const auto config = cluster.load();
+  if (!config.ok()) return false;
+  const auto node = cluster.own(*config);
+  return node.ok() && node->block_poll.count() == 0;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -110,6 +119,7 @@ int main(int argc, char** argv) {
                "get errors immediately.");
   options.run([&] {
     service.once = release;
+    if (service.spin == io::spin_automatic && forbids_polling(cluster)) service.spin = {};
     std::vector<std::string> missing;
     if (!release) missing = os::protect_from_memory_pressure();  // before threads are started
     return cli::run_daemon("sp-block", service.on_node(cluster), [&](cli::Daemon& daemon) {

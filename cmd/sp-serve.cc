@@ -6,6 +6,7 @@
 #include "health/sheet_file_linux.h"
 #include "platform/io/linux/real_host.h"
 #include "platform/io/pinning.h"
+#include "platform/io/spin_policy.h"
 #include "platform/os/machine_linux.h"
 #include "storage/nvme/server_disks_linux.h"
 #include "storage/server/server.h"
@@ -31,8 +32,6 @@ struct Service {
   std::unique_ptr<server::Server> server;
 };
 
-constexpr std::chrono::microseconds spin_not_given(-1);
-
 // Before the reactor exists, so that its memory is local to that CPU as well.
 Status take_cpu(const cli::ClusterOptions& cluster, uint64_t instance,
                 cli::DaemonOptions& service) {
@@ -41,7 +40,7 @@ Status take_cpu(const cli::ClusterOptions& cluster, uint64_t instance,
   const auto found = node.servers.find(static_cast<uint8_t>(instance));
   // start() says that there is no such server.
   const cli::ServerConfig own = found == node.servers.end() ? cli::ServerConfig() : found->second;
-  if (service.spin == spin_not_given) service.spin = own.spin;
+  if (service.spin == io::spin_automatic) service.spin = own.spin;
   if (!own.cpu) return {};
   Status pinned = io::pin_to_cpu(*own.cpu);
   if (pinned.ok()) return {};
@@ -154,7 +153,6 @@ int main(int argc, char** argv) {
   cli::DaemonOptions service;
   std::optional<uint64_t> instance;
   cluster.add(options);
-  service.spin = spin_not_given;
   service.add(options);
   options.number("--instance", 1, 12, instance,
                  "Number of the server to run, as in sp.toml, 1 to 12 (default 1).");

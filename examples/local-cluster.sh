@@ -16,7 +16,7 @@
 # --shares  so does sp-nfs; it needs root and nfs-ganesha
 # --stat   sp-stat runs on all nodes
 # --direct-writes  all nodes get direct_writes = true in place of "auto": sp.toml(5)
-# --spin   a busy server polls for so many microseconds before it sleeps (0): sp-serve(8)
+# --spin   a busy server polls for so many microseconds before it sleeps, also on full cores; 0: never: sp-serve(8)
 # --encrypt the disks are encrypted, and the recovery key is in D/safe/recovery.key: sp-encryption(7)
 # --networks  each node has 1 to 4 addresses: 127.0.0.N, 127.0.1.N and so on: sp-networks(7)
 # --clear-data  volume data is not encrypted between the services: sp-node-keys(7)
@@ -35,7 +35,7 @@
 set -euo pipefail
 
 dir=${SP_CLUSTER_DIR:-${TMPDIR:-/tmp}/sp-local-cluster}
-clear_data='' encrypt='' spin=0 no_devices=''
+clear_data='' encrypt='' spin='' no_devices=''
 nodes=3 networks=1 disks=2 size=1G port_base=4700 devices=/dev/storpool witness='' others=0 memory='' with_targets='' with_shares='' with_stat='' direct_writes='' only='' netns=''
 
 usage() { sed -n 's/^# \{0,1\}//; 2,/^$/p' "$0" >&2; exit 2; }
@@ -81,7 +81,7 @@ number --nodes "$nodes" 1 50
 number --networks "$networks" 1 4
 number --disks "$disks" 1 50
 number --others "$others" 0 50
-number --spin "$spin" 0 10000
+number --spin "${spin:-0}" 0 10000
 number --port-base "$port_base" 1024 65000
 [[ $dir == /* ]] || dir=$PWD/$dir
 
@@ -242,7 +242,7 @@ write_config() {
         printf '%s"%s%s"' "$([ "$disk" -eq 1 ] || echo ', ')" "${memory:+memory:}" "$(disk_path $((node * 100 + disk)))"
       done
       printf ']\n'
-      [ "$spin" -eq 0 ] || printf 'spin = "%sus"\n' "$spin"
+      [ -z "$spin" ] || printf 'spin = "%sus"\n' "$spin"
     done
   } >"$SP_CONFIG.new"
   mv "$SP_CONFIG.new" "$SP_CONFIG"

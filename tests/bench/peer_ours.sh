@@ -1,17 +1,30 @@
 # shellcheck shell=bash
 # peer_ours.sh, sourced by peers.sh: our clusters, and the ways to reach their volumes.
-# The cluster "sp" has the default settings. "clear" does not encrypt, and "old" has other programs.
+# The cluster "sp" has the default settings. "clear" does not encrypt, "openssl" has other libraries,
+# and "old" has other programs.
 # shellcheck disable=SC2034,SC2154 # what peers.sh sets and uses
 
-system_path=$PATH
+system_path=$PATH spin=(${SPIN_US:+--spin "${SPIN_US}us"})
 
 # Selects the programs and the configuration for the commands that follow.
 use_cluster() { # cluster, node (the default) or host
   folder=$disks/$1 PATH=$build/bin:$system_path
   [ "$1" != old ] || PATH=$OLD:$system_path
+  use_libraries_of "$1"
   export SP_CONFIG=$folder/sp.toml SP_NODE=1
   [ "${2:-}" != host ] || SP_NODE=$((servers + 1))
 }
+use_libraries_of() { # system
+  [ -n "${OPENSSL:-}" ] || return 0
+  local others=${LD_LIBRARY_PATH:-}
+  export LD_LIBRARY_PATH=${others//"$OPENSSL:"/}
+  [ "$1" != openssl ] || LD_LIBRARY_PATH=$OPENSSL:${LD_LIBRARY_PATH:-/nonexistent}
+}
+openssl_of() ( # cluster
+  use_libraries_of "$1"
+  grep -aoE -m1 'OpenSSL [0-9]+\.[0-9]+\.[0-9]+ ' "$(ldd "$build/bin/sp-bench" | awk '/libcrypto/ { print $3 }')" |
+    awk -F'[ .]' 'NR == 1 { print $2 "." $3 }'
+)
 cluster() { "$root/examples/local-cluster.sh" "$@" --dir "$folder" >>"$work/log"; }
 
 write_ours() { quietly sp-bench --yes --reads 0 --ramp 0s --time 10m "$@"; }
@@ -24,7 +37,7 @@ start_ours() { # cluster
   [ "$1" != clear ] || options+=(--clear-data)
   use_cluster "$1"
   cluster up --nodes "$servers" --disks 1 --size "${our_disk_mib}M" --devices "$folder/dev" \
-    --others 1 --spin "${SPIN_US:-0}" "${options[@]}"
+    --others 1 ${SPIN_US:+--spin "$SPIN_US"} "${options[@]}"
   cluster stop all --only block # a turn starts the front end that it needs
   quietly sp-volume create bench --size "${size}M" --template demo
   # The disks are sparse files, in which the first write to a place costs more.
@@ -68,7 +81,7 @@ create_home() {
 
 export_ours() { # volume, option of sp-attach
   rm -f "$work/socket"
-  start_front_end sp-attach "$1" "$2" "$work/socket" --spin "${SPIN_US:-0}us"
+  start_front_end sp-attach "$1" "$2" "$work/socket" "${spin[@]}"
   await test -S "$work/socket"
 }
 
@@ -85,7 +98,7 @@ attach_ours() { # way, volume
       generator=by_fio engine=(--ioengine=nbd --uri="nbd+unix:///$2?socket=$work/socket")
       ;;
     ublk | nbd | fuse)
-      start_front_end sp-block --way "$1" --spin "${SPIN_US:-0}us"
+      start_front_end sp-block --way "$1" "${spin[@]}"
       remove_device=(remove_our_device "$2")
       await sp-attach "$2"
       use_device "$folder"/dev*/"$2"

@@ -12,9 +12,13 @@ declare -A packages=(
 )
 declare -A title=([none]='' [vitastor]=Vitastor [ceph]=Ceph [nbdkit]=nbdkit)
 declare -A traits=(
-  [vitastor]="keeps three copies with checksums. It does not encrypt, and its flushes are off. Its load is fio."
+  [vitastor]="keeps three copies with checksums. It does not encrypt. Its load is fio."
   [ceph]="keeps three copies with checksums, and flushes. It does not encrypt, and reads from its primaries, which is its default. Its load is fio with librbd, without a cache."
   [nbdkit]="serves one file from the page cache, without snapshots, checksums, encryption or flushes. Its load is fio."
+)
+declare -A vitastor_writes=( # by its setting data_io
+  [direct]="Its flushes are off."
+  [directsync]="Each of its writes is durable."
 )
 
 # A session of its own: Ctrl-C reaches the load first, which would else wait for its servers.
@@ -157,7 +161,8 @@ start_vitastor() {
       --bind_address 127.0.0.1 --bind_port $((port + 1 + number)) --data_device "$place/osd$number" --meta_format 3 \
       --journal_offset 0 --meta_offset $((journal_mib * 1048576)) --data_offset $(((journal_mib + metadata_mib) * 1048576)) \
       --journal_no_same_sector_overwrites true --journal_sector_buffer_count 1024 \
-      --data_csum_type crc32c --disable_data_fsync true --immediate_commit all
+      --data_csum_type crc32c --disable_data_fsync true --immediate_commit all \
+      --data_io "$data_io" --meta_io "$data_io" --journal_io "$data_io"
   done
   await groups_active "$groups" "${keys[@]}"
   library=$(of_vitastor libfio_vitastor.so)

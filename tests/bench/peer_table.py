@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""peer_table.py PEER MS: print the turns of peers.sh, from the standard input, as Markdown.
+"""peer_table.py PEER MS OPENSSL: print the turns of peers.sh, from the standard input, as Markdown.
 
+OPENSSL is the version that the cluster "openssl" uses.
 MS is the length of a turn with its ramp. A line has these fields between bars: a Column, the four
 of a Load, the generator's figures, and the Counters before and after. The loads "rest" and "empty"
 measure what is subtracted: the idle services, and the start and end of a client.
@@ -201,6 +202,7 @@ def check_locality(run: Run) -> None:
 
 
 def main() -> None:
+    SYSTEMS["openssl"] = f"OpenSSL {sys.argv[3]}"
     run = Run(sys.argv[1], int(sys.argv[2]), sys.stdin)
     print_speeds(run)
     print_verdicts(run)

@@ -31,7 +31,7 @@ by_sp_bench() {
   local pattern=random length=(--ramp "${ramp_ms}ms" --time "${turn_ms}ms")
   [ "$3" -eq 4096 ] || pattern=sequential
   [ -z "${is_empty:-}" ] || length=(--ramp 0s --operations 1)
-  sp-bench "${engine[@]}" --yes --no-verify --format=tsv "${length[@]}" --reads "$1" --depth "$2" \
+  sp-bench "${engine[@]}" "${spin[@]}" --yes --no-verify --format=tsv "${length[@]}" --reads "$1" --depth "$2" \
     --block "$3" --pattern $pattern 2>>"$work/log" | awk -F'\t' '
       $1 == "read" || $1 == "write" { rate += $3; if ($2 > 0) { median = $6; tail = $7 } }
       $1 == "client" { client = $2 }

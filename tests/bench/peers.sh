@@ -4,7 +4,8 @@
 #
 #   VITASTOR=FOLDER     has vitastor-osd and libfio_vitastor.so somewhere below it
 #   PEER="ceph nbdkit"  any of these packages of Debian; without a peer, ours runs alone
-#   OLD=FOLDER          has the programs of another build, which runs from the last client of FROM
+#   OLD=FOLDER          has the programs of another build
+#   OPENSSL=FOLDER      has another libssl and libcrypto; adds a cluster, for the last client of FROM
 #   CLEAR=1             adds a cluster of ours that does not encrypt
 #   FROM="node host"    the client runs on a storage node, or on a host without disks
 #   WAYS="library ublk nbd"  the front ends, if the kernel has them; also vhost, socket and fuse
@@ -12,7 +13,8 @@
 #   MEDIA=/dev/shm      a folder for each medium
 #   SERVERS=3           of each system, with one disk each
 #   SETTING="direct_writes = false"   a line of sp.toml for our clients
-#   SPIN_US=0           our services poll for this time before they sleep
+#   SPIN_US=100         our programs always poll for this time; 0: never (default: while it pays)
+#   FLUSHES=no          Vitastor does not wait until a write is durable, as always on tmpfs
 #   SIZE_MIB=128        of the image; with Vitastor, the medium needs about 50 times as much
 #   AGE_PERCENT=100     random overwrites before the first snapshot, in percent of the blocks
 #   SNAPSHOTS=7
@@ -33,11 +35,12 @@ build=$(cd "$root" && realpath -m "${BUILD:-build}")
 . "$root/tests/bench/peer_ours.sh"
 . "$root/tests/bench/peer_systems.sh"
 . "$root/tests/bench/peer_turns.sh"
-command="${VITASTOR:+VITASTOR=FOLDER }${OLD:+OLD=FOLDER }${MEDIA:+MEDIA=FOLDER }$(settings PEER \
-  CLEAR FROM WAYS LOADS SERVERS SETTING SPIN_US SIZE_MIB AGE_PERCENT SNAPSHOTS TURNS TURN_MS)peers.sh"
+command="${VITASTOR:+VITASTOR=FOLDER }${OLD:+OLD=FOLDER }${OPENSSL:+OPENSSL=FOLDER }"
+command+="${MEDIA:+MEDIA=FOLDER }$(settings PEER FLUSHES CLEAR FROM WAYS LOADS SERVERS SETTING SPIN_US \
+  SIZE_MIB AGE_PERCENT SNAPSHOTS TURNS TURN_MS)peers.sh"
 turns=${TURNS:-5} turn_ms=${TURN_MS:-400} ramp_ms=100 size=${SIZE_MIB:-128} servers=${SERVERS:-3}
 age_percent=${AGE_PERCENT:-100} snapshots=${SNAPSHOTS:-7} clients=${FROM:-node host}
-clusters="sp${CLEAR:+ clear}${OLD:+ old}"
+clusters="sp${CLEAR:+ clear}${OPENSSL:+ openssl}${OLD:+ old}"
 port=$((20000 + RANDOM % 8000))
 our_port=$((port + 100))
 # Reads come first, because writes hide the snapshots. Large writes undo the ageing.
@@ -74,6 +77,7 @@ check_words PEER "ceph nbdkit"
 check_words WAYS "library vhost socket ublk nbd fuse"
 check_words LOADS "$load_keys"
 check_words FROM "node host"
+check_words FLUSHES "yes no"
 if [ -n "${VITASTOR:-}" ]; then
   VITASTOR=$(realpath -m "$VITASTOR") PEER="vitastor ${PEER:-}"
   for file in vitastor-osd libfio_vitastor.so; do
@@ -87,6 +91,11 @@ done
 if [ -n "${OLD:-}" ]; then
   OLD=$(realpath -m "$OLD")
   [ -x "$OLD/sp-bench" ] || refuse "OLD: there is no sp-bench in $OLD; name a folder of programs"
+fi
+if [ -n "${OPENSSL:-}" ]; then
+  OPENSSL=$(realpath -m "$OPENSSL")
+  [[ -e $OPENSSL/libssl.so.3 && -e $OPENSSL/libcrypto.so.3 ]] ||
+    refuse "OPENSSL: $OPENSSL lacks libssl.so.3 or libcrypto.so.3; name a folder with only these two"
 fi
 
 # Prints why this computer cannot use a way; nothing if it can.
@@ -173,7 +182,7 @@ columns_of() { # key of a load
     fi
     for name in $clusters; do
       for client in $from; do
-        [[ $name == old && $client != "${clients##* }" ]] || echo "$name/$client/$way"
+        [[ $name == openssl && $client != "${clients##* }" ]] || echo "$name/$client/$way"
       done
     done
   done
@@ -209,7 +218,8 @@ section_title() { # file system
   [ "$servers" -eq 3 ] || text+=", with $servers servers"
   [ "$age_percent" -gt 0 ] || text+=", not aged"
   [ "$snapshots" -eq 7 ] || text+=", with $snapshots snapshots"
-  [ "${SPIN_US:-0}" -eq 0 ] || text+=", with polling"
+  [ -z "${SPIN_US:-}" ] || text+=", polling for $SPIN_US us"
+  [[ $1 == tmpfs || ${FLUSHES:-} != no ]] || text+=", without its flushes"
   echo "$text${SETTING:+, with $SETTING}"
 }
 
@@ -217,8 +227,10 @@ conditions() { # file system
   local text="A cluster has $servers servers, with disks in files on $1."
   text+=" The image has $size MiB and $snapshots snapshots."
   text+=" Each figure is the median of $turns turns of $turn_ms ms."
+  text+=" sp uses OpenSSL $(openssl_of sp)${OPENSSL:+, unless a column names another}."
   [ -z "${OLD:-}" ] || text+=" The other build is version $(version_in "$OLD")."
   [ "$peer" = none ] || text+=" ${title[$peer]} $(version_of "$peer") ${traits[$peer]}"
+  [ "$peer" != vitastor ] || text+=" ${vitastor_writes[$data_io]}"
   paragraph "$text"
   [ "$peer" = none ] || paragraph "Front ends that are not compared: $(missing_ways)."
 }
@@ -236,8 +248,9 @@ missing_ways() {
 }
 
 measure() { # folder
-  local todo kind name generator engine=()
+  local todo kind name generator engine=() data_io=directsync
   kind=$(df --output=fstype "$1" | tail -n 1)
+  [[ $kind != tmpfs && ${FLUSHES:-} != no ]] || data_io=direct
   todo=$(obstacle "$peer" "$1")
   if [ -n "$todo" ]; then
     echo "peers.sh: $(section_title "$kind"): left out; to have it: $todo" >&2
@@ -255,8 +268,8 @@ measure() { # folder
   take_turns >"$work/turns"
   stop_systems
   conditions "$kind" >"$work/figures"
-  "$root/tests/bench/peer_table.py" "${title[$peer]}" $((turn_ms + ramp_ms)) <"$work/turns" \
-    >>"$work/figures" || { cat "$work/figures" && rm "$work/log" && exit 1; }
+  "$root/tests/bench/peer_table.py" "${title[$peer]}" $((turn_ms + ramp_ms)) "$(openssl_of openssl)" \
+    <"$work/turns" >>"$work/figures" || { cat "$work/figures" && rm "$work/log" && exit 1; }
   publish "$(section_title "$kind")" "$command" "$work/figures"
 }
 

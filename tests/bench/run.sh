@@ -18,6 +18,7 @@ parts=( # name, whether it needs root, command, title (none if the command print
   "peers|root|peers.sh|"
   "pgbench|root|pgbench.sh|"
   "kernel||kernel_share.sh|"
+  "polling||polling.sh|Polling"
   "skeleton||beside_skeleton|Beside the skeleton"
   "direct||direct_write_bench.sh|Direct writes"
   "encryption||security_bench.sh|Encrypted disks"
@@ -52,7 +53,7 @@ parts=( # name, whether it needs root, command, title (none if the command print
   "floors||floors|Parts by themselves"
 )
 names=${parts[*]%%|*}
-on_page="peers pgbench encryption targets index snapshots media erasure failures size scale backup"
+on_page="peers polling pgbench encryption targets index snapshots media erasure failures size scale backup"
 chosen=${*:-${PARTS:-$on_page}}
 [ "$chosen" != all ] || chosen=$names
 for name in $chosen; do

@@ -109,7 +109,7 @@ Status Front::start_queue(const RingLayout& layout) {
     disk_->close(Error(Code::closed, "the back end has closed the connection"));
     socket_watch_.reset();
   });
-  if (host_.pollers().spin() > io::Duration(0)) polling_ = host_.pollers().poll(*this);
+  if (host_.pollers().spin() != io::Duration(0)) polling_ = host_.pollers().poll(*this);
   return {};
 }
 

@@ -260,7 +260,7 @@ Status Session::run_queues() {
 }
 
 void Session::kicked(uint32_t queue) {
-  if (!polling_ && host_.pollers().spin() > io::Duration(0)) {
+  if (!polling_ && host_.pollers().spin() != io::Duration(0)) {
     polling_ = host_.pollers().poll(*this);
     disk_->set_polled(true);
   }

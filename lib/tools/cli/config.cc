@@ -13,6 +13,7 @@
 #include "platform/base/bytes.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
+#include "platform/io/spin_policy.h"
 #include "tools/cli/node_keys.h"
 #include "tools/cli/own_host.h"
 #include "tools/cli/text_file.h"
@@ -53,7 +54,7 @@ std::string show_client(const NodeConfig& node) {
   for (size_t i = 0; i < node.journals.size(); ++i)
     out += (i == 0 ? "journals = [" : ", ") + toml_string(node.journals[i]);
   if (!node.journals.empty()) out += "]\n";
-  if (node.block_poll != usual.block_poll || !node.block_cpus.empty())
+  if (node.block_poll != io::spin_automatic)
     out += fmt::format("block_poll = \"{}us\"\n", node.block_poll.count());
   out += fmt::format("vhost_dir = {}\n", toml_string(node.vhost_dir));
   if (!node.vhost_group.empty())
@@ -146,7 +147,7 @@ std::string show_config(const Config& config) {
           "\n[node.{}.server.{}]\nport = {}\ntable_memory = \"{}\"\nscrub_period = \"{}\"\n", id,
           instance, server.port, server.table_memory, show_room_wait(server.scrub_period));
       if (server.cpu) out += fmt::format("cpu = {}\n", *server.cpu);
-      if (server.spin != ServerConfig().spin || server.cpu)
+      if (server.spin != io::spin_automatic)
         out += fmt::format("spin = \"{}us\"\n", server.spin.count());
       if (!server.packing) out += "packing = false\n";
       if (server.sums_memory != ServerConfig().sums_memory)

@@ -12,6 +12,7 @@
 #include <ctime>
 
 #include "platform/io/linux/real_host.h"
+#include "platform/io/spin_policy.h"
 #include "platform/os/signals_linux.h"
 #include "tools/cli/exit_code.h"
 
@@ -54,9 +55,10 @@ void feed_watchdog(io::Timer& timer) {
 
 void DaemonOptions::add(Options& options) {
   options.flag("--verbose", verbose, "Also log debug messages.");
-  options.duration(
-      "--spin", spin,
-      "Poll for this time (at most 10ms) before sleeping. Lowers latency, and uses more CPU.");
+  spin = io::spin_automatic;
+  options.duration("--spin", spin,
+                   "Under load, poll for this time (at most 10ms) before sleeping. 0 turns polling "
+                   "off (default: 100us, unless the cores are full).");
   options.check([this]() -> Status {
     if (spin > std::chrono::milliseconds(10)) return Error(Code::invalid, "--spin: at most 10ms");
     return {};

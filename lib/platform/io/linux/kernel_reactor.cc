@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "platform/io/cpu_quota.h"
 #include "platform/io/pinning.h"
 
 namespace sp::io {
@@ -89,7 +90,9 @@ int64_t KernelReactor::clock_ns() {
 int64_t KernelReactor::recent_clock_ns() { return turn_clock_ns != 0 ? turn_clock_ns : clock_ns(); }
 
 KernelReactor::KernelReactor(Duration spin)
-    : spin_(spin.count()), yields_(spin.count() > 0 && !is_pinned()) {
+    : spin_(spin == spin_automatic && has_cpu_quota() ? Duration(0) : spin),
+      policy_(spin_),
+      has_own_cpu_(is_pinned()) {
   timers_.advance(clock_ns());
 }
 
@@ -136,7 +139,7 @@ void KernelReactor::reap_pollers() {
   for (size_t i = 0; i < pollers_.size(); ++i) {
     if (pollers_[i] == nullptr || !pollers_[i]->has_completions()) continue;
     nap_ns_ = nap_ns_min;
-    if (spin_.is_waiting()) spin_.event(clock_ns());
+    if (policy_.is_waiting()) policy_.event(clock_ns());
     pollers_[i]->reap();
   }
 }
@@ -234,20 +237,22 @@ void KernelReactor::enter(int64_t until_ns) {
     await_event(until_ns);
   else
     collect();
-  if (spin_.is_waiting() && ready_.size() > ready_before) spin_.event(clock_ns());
+  if (policy_.is_waiting() && ready_.size() > ready_before) policy_.event(clock_ns());
 }
 
 void KernelReactor::await_event(int64_t until_ns) {
   const bool commands_open = any_poller(&Poller::has_open_commands);
-  int64_t end_ns = 0;
+  int64_t expected_ns = 0;
   for (Poller* poller : pollers_) {
-    if (poller != nullptr) end_ns = std::max(end_ns, poller->expects_until_ns());
+    if (poller != nullptr) expected_ns = std::max(expected_ns, poller->expects_until_ns());
   }
-  if (spin_.spin_ns() > 0 || end_ns > 0) {
+  if (spin_ != Duration(0) || expected_ns > 0) {
     const int64_t now_ns = clock_ns();
-    if (spin_.spin_ns() > 0) end_ns = std::max(end_ns, spin_.poll_until_ns(now_ns, commands_open));
-    end_ns = std::min(end_ns, until_ns);
-    if (end_ns > now_ns && (spin_for_completion(end_ns) || end_ns == until_ns)) return;
+    const int64_t end_ns =
+        std::min(until_ns, std::max(expected_ns, policy_.poll_until_ns(now_ns, commands_open)));
+    const int64_t yield_from_ns = has_own_cpu_ ? INT64_MAX : expected_ns;
+    if (end_ns > now_ns && (spin_for_completion(now_ns, end_ns, yield_from_ns) || end_ns == until_ns))
+      return;
   }
   for (Poller* poller : pollers_) {
     if (poller != nullptr) poller->before_sleep();
@@ -262,17 +267,25 @@ void KernelReactor::await_event(int64_t until_ns) {
   collect_or_wait(until_ns);
 }
 
-bool KernelReactor::spin_for_completion(int64_t end_ns) {
+bool KernelReactor::spin_for_completion(int64_t now_ns, int64_t end_ns, int64_t yield_from_ns) {
   ++spins_;
-  do {
+  const auto look = [this] {
     collect();
-    if (has_ready() || any_poller(&Poller::has_completions)) return true;
-    if (yields_)
+    return has_ready() || any_poller(&Poller::has_completions);
+  };
+  if (look()) return true;
+  bool found = false;
+  int64_t away_ns = 0;
+  for (now_ns = clock_ns(); !found && now_ns < end_ns; found = look()) {
+    if (now_ns >= yield_from_ns)
       sched_yield();
     else
       relax_processor();
-  } while (clock_ns() < end_ns);
-  return false;
+    const int64_t before_ns = std::exchange(now_ns, clock_ns());
+    away_ns = std::max(away_ns, now_ns - before_ns);
+  }
+  policy_.polled(now_ns, found, away_ns);
+  return found;
 }
 
 }  // namespace sp::io

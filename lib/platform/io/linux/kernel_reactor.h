@@ -32,7 +32,7 @@ class KernelReactor : public Reactor, public FdWatcher, public PollingReactor {
   std::unique_ptr<FdWatch> watch_writable(int fd, Callback<void()> ready) final;
   std::unique_ptr<FdWatch> watch_eventfd(int fd, Callback<void()> written) final;
   std::unique_ptr<Polling> poll(Poller& poller) final;
-  Duration spin() const final { return Duration(spin_.spin_ns()); }
+  Duration spin() const final { return spin_; }
   // How often it has begun to poll instead of sleeping.
   uint64_t spins() const { return spins_; }
 
@@ -107,7 +107,7 @@ class KernelReactor : public Reactor, public FdWatcher, public PollingReactor {
   void run_posted();
   void enter(int64_t until_ns);
   void await_event(int64_t until_ns);
-  bool spin_for_completion(int64_t end_ns);
+  bool spin_for_completion(int64_t now_ns, int64_t end_ns, int64_t yield_from_ns);
   bool any_poller(bool (Poller::*question)() const) const;
   void reap_pollers();
   void ring_pollers();
@@ -115,8 +115,9 @@ class KernelReactor : public Reactor, public FdWatcher, public PollingReactor {
   static constexpr int64_t nap_ns_min = 50'000;
   static constexpr int64_t nap_ns_max = 1'000'000;
 
-  SpinPolicy spin_;
-  bool yields_;  // while it polls: the CPU is not its own
+  const Duration spin_;
+  SpinPolicy policy_;
+  const bool has_own_cpu_;
   uint64_t spins_ = 0;
   std::vector<Poller*> pollers_;  // those that have ended are null
   int64_t nap_ns_ = nap_ns_min;   // the next sleep while polled commands are open

@@ -1,8 +1,11 @@
 #include <sched.h>
 #include <sys/eventfd.h>
 
+#include <filesystem>
+#include <fstream>
 #include <thread>
 
+#include "platform/io/cpu_quota.h"
 #include "platform/io/linux/file_lock.h"
 #include "platform/io/pinning.h"
 #include "platform/io/poller.h"
@@ -43,10 +46,110 @@ int waits_polled(SpinPolicy& policy, int64_t& now_ns, int count, Duration each) 
   return polled;
 }
 
+// Plays 10 s of requests whose answers take 40 us. A poll loses its core for `away(now_ns)`.
+struct Shares {
+  double polled = 0;  // of the requests
+  double lost = 0;    // of the time
+};
+Shares play_requests(SpinPolicy& policy, int64_t& now_ns,
+                     const std::function<Duration(int64_t)>& away) {
+  const int64_t begin_ns = now_ns;
+  int64_t requests = 0, polled = 0, lost_ns = 0;
+  for (; now_ns - begin_ns < Duration(10s).count(); ++requests) {
+    const bool polls = policy.poll_until_ns(now_ns, false) > now_ns;
+    const int64_t away_ns = polls ? away(now_ns).count() : 0;
+    now_ns += 40'000 + away_ns;
+    if (polls) policy.polled(now_ns, true, away_ns);
+    policy.event(now_ns);
+    polled += polls ? 1 : 0;
+    lost_ns += away_ns;
+  }
+  return {static_cast<double>(polled) / static_cast<double>(requests),
+          static_cast<double>(lost_ns) / static_cast<double>(now_ns - begin_ns)};
+}
+
 }  // namespace
 
+TEST_CASE("the default gives way on full cores, and polls again when they are free") {
+  for (const Duration slice : {Duration(500us), Duration(3ms), Duration(10ms)}) {
+    for (const int64_t one_in : {1, 3, 10}) {
+      SpinPolicy policy(spin_automatic);
+      int64_t now_ns = 1, polls = 0;
+      const auto free = [](int64_t) { return Duration(0); };
+      const auto full = [&](int64_t) { return ++polls % one_in == 0 ? slice : Duration(0); };
+      CHECK(play_requests(policy, now_ns, free).polled > 0.99);
+      CHECK(play_requests(policy, now_ns, full).lost < 0.02);
+      CHECK(play_requests(policy, now_ns, free).polled > 0.79);
+    }
+  }
+}
+
+TEST_CASE("the default gives way to a program that gets only a fifth of the core") {
+  SpinPolicy policy(spin_automatic);
+  int64_t now_ns = 1, polls = 0;
+  const auto fifth = [&polls](int64_t) { return Duration(++polls % 300 == 0 ? 3ms : 0ms); };
+  CHECK(play_requests(policy, now_ns, fifth).polled < 0.15);
+}
+
+TEST_CASE("the default keeps polling beside other pollers, and beside short jobs") {
+  SpinPolicy policy(spin_automatic);
+  int64_t now_ns = 1, job_ns = 0;
+  const auto shared = [&job_ns](int64_t at_ns) -> Duration {
+    if (at_ns < job_ns) return 60us;
+    job_ns = at_ns + Duration(50ms).count();
+    return 3ms;
+  };
+  CHECK(play_requests(policy, now_ns, shared).polled > 0.97);
+}
+
+TEST_CASE("a time to poll for that was given holds on full cores too") {
+  SpinPolicy policy(100us);
+  int64_t now_ns = 1, polls = 0;
+  const auto full = [&polls](int64_t) { return Duration(++polls % 10 == 0 ? 1ms : 0ms); };
+  CHECK(play_requests(policy, now_ns, full).polled > 0.99);
+}
+
+TEST_CASE("the default polls neither at rest, nor for long where its polls find nothing") {
+  SpinPolicy policy(spin_automatic);
+  int64_t now_ns = 1;
+  int polled = 0;
+  for (int beat = 0; beat < 100; ++beat)
+    polled += waits_polled(policy, now_ns, 1, 50ms) + waits_polled(policy, now_ns, 20, 30us);
+  CHECK(polled == 0);
+  for (int wait = 0; wait < 100'000; ++wait) {
+    const bool polls = waits_polled(policy, now_ns, 1, 130us) == 1;
+    if (polls) policy.polled(now_ns, false, 0);
+    polled += polls ? 1 : 0;
+  }
+  CHECK(polled > 0);
+  CHECK(polled < 5'000);
+}
+
+TEST_CASE("a CPU quota is found in the own control group and above it, in both versions") {
+  const auto finds = [](const char* groups, const std::string& file, const char* text) {
+    const Directory root("/dev/shm");
+    for (const auto& [name, content] :
+         {std::pair("/proc/self/cgroup" + std::string(), groups), {"/sys/fs/cgroup" + file, text}}) {
+      const std::filesystem::path path = root.path() + name;
+      std::filesystem::create_directories(path.parent_path());
+      std::ofstream(path) << content;
+    }
+    return has_cpu_quota(root.path());
+  };
+  CHECK(finds("0::/\n", "/cpu.max", "50000 100000\n"));
+  CHECK(finds("0::/a/b:c\n", "/a/b:c/cpu.max", "200000 100000\n"));
+  CHECK(finds("0::/a/b\n", "/a/cpu.max", "50000 100000\n"));
+  CHECK_FALSE(finds("0::/a/b\n", "/a/b/cpu.max", "max 100000\n"));
+  CHECK_FALSE(finds("0::/a/b\n", "/other/cpu.max", "50000 100000\n"));
+  const char* const old = "3:cpuset:/set\n2:cpu,cpuacct:/docker/1\n0::/\n";
+  CHECK(finds(old, "/cpu/cpu.cfs_quota_us", "50000\n"));
+  CHECK_FALSE(finds(old, "/cpu/docker/1/cpu.cfs_quota_us", "-1\n"));
+  CHECK_FALSE(finds(old, "/cpu/set/cpu.cfs_quota_us", "50000\n"));
+  CHECK_FALSE(finds("nonsense", "/cpu.max", "50000 100000\n"));
+}
+
 TEST_CASE("polling begins under load, outlasts a pause, and never begins for heartbeats") {
-  SpinPolicy policy(200'000);
+  SpinPolicy policy(200us);
   int64_t now_ns = 1;
   int polled = 0;
   for (int beat = 0; beat < 100; ++beat)
@@ -58,13 +161,13 @@ TEST_CASE("polling begins under load, outlasts a pause, and never begins for hea
 }
 
 TEST_CASE("polling goes on where some waits are too long, and a long spin does not feed on beats") {
-  SpinPolicy usual(200'000);
+  SpinPolicy usual(200us);
   int64_t now_ns = 1;
   int polled = 0;
   for (int request = 0; request < 100; ++request)
     polled += waits_polled(usual, now_ns, 1, 400us) + waits_polled(usual, now_ns, 9, 50us);
   CHECK(polled > 900);
-  SpinPolicy longest(10'000'000);
+  SpinPolicy longest(10ms);
   CHECK(waits_polled(longest, now_ns, 1000, 2ms) == 0);
 }
 
@@ -75,8 +178,18 @@ TEST_CASE("a reactor with spin begins to poll when events keep coming") {
   CHECK(rig.run_until([&] { return rig.real().spins() > 0; }));
 }
 
+TEST_CASE("a reactor polls by default, unless it has a CPU quota") {
+  RealRig rig("/dev/shm", {.spin = spin_automatic});
+  const OwnedFd always_readable(eventfd(1, EFD_NONBLOCK));
+  int events = 0;
+  const auto watch = rig.real().watcher().watch_readable(always_readable.get(), [&] { ++events; });
+  const bool polls = !has_cpu_quota();
+  CHECK(rig.run_until([&] { return polls ? rig.real().spins() > 0 : events > 1000; }));
+  CHECK((rig.real().spins() > 0) == polls);
+}
+
 TEST_CASE("timers do not prolong polling, and an open command starts it") {
-  SpinPolicy policy(200'000);
+  SpinPolicy policy(200us);
   CHECK(policy.poll_until_ns(1'000, true) == 201'000);
   CHECK(policy.poll_until_ns(150'000, true) == 201'000);
   policy.event(180'000);

@@ -8,6 +8,8 @@
 #include <cstdlib>
 #include <fstream>
 
+#include "platform/io/spin_policy.h"
+
 using namespace sp;
 using namespace sp::cli;
 
@@ -188,7 +190,8 @@ TEST_CASE("the threads and sockets of sp-block are read, shown and checked") {
     return parse_config(show_config(*config), "sp.toml")->nodes.at(1);
   };
   CHECK(node("block_threads = 16").block_threads == 16);
-  CHECK(node("block_threads = 2").block_poll.count() == 0);
+  CHECK(node("block_threads = 2").block_poll.count() == io::spin_automatic.count());
+  CHECK(node("block_poll = '0'").block_poll.count() == 0);
   CHECK(node("block_cpus = '2-4, 8'").block_cpus == std::vector<uint32_t>{2, 3, 4, 8});
   CHECK(node("block_cpus = '0'").block_poll.count() == 50);
   CHECK(node("block_cpus = '0'\nblock_poll = '0'").block_poll.count() == 0);
@@ -217,7 +220,8 @@ TEST_CASE("a server with a cpu spins unless it is told not to, and has that cpu 
     return parse_config(show_config(*config), "sp.toml")->nodes.at(1).servers.at(9);
   };
   CHECK_FALSE(server("").cpu.has_value());
-  CHECK(server("").spin.count() == 0);
+  CHECK(server("").spin.count() == io::spin_automatic.count());
+  CHECK(server("spin = \"0\"").spin.count() == 0);
   CHECK(server("").sums_memory == 2100u << 20);
   CHECK(server("").packing);
   CHECK_FALSE(server("packing = false\n").packing);
