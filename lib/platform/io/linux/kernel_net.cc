@@ -106,10 +106,7 @@ class KernelSocket final : public Socket, public NearEnd, public UnhurriedSender
         peer_(std::move(peer)),
         receive_(&received, *this),
         send_(&sent, *this) {
-    if (peer_.host.starts_with('/'))
-      set_option(fd_.get(), SOL_SOCKET, SO_SNDBUF, unix_send_bytes);
-    else
-      set_option(fd_.get(), IPPROTO_TCP, TCP_NODELAY, 1);
+    if (!peer_.host.starts_with('/')) set_option(fd_.get(), IPPROTO_TCP, TCP_NODELAY, 1);
   }
   ~KernelSocket() override {
     KernelOperation* const operations[] = {&receive_, &send_};
@@ -136,8 +133,6 @@ class KernelSocket final : public Socket, public NearEnd, public UnhurriedSender
     KernelSocket& socket;
   };
   static constexpr size_t parts_per_call_max = 1024;  // IOV_MAX
-  // The buffer of a unix socket does not grow, and by default holds a fifth of a large request.
-  static constexpr int unix_send_bytes = 1 << 20;
   // A guess at whether a send fits into the socket: a peer that answers usually also reads.
   static constexpr size_t unanswered_bytes_max = size_t{32} << 10;
 
