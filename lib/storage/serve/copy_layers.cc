@@ -13,6 +13,25 @@ bool is_undecided(const store::Store& store, ObjectId object, uint16_t first, ui
   return store.has_undecided(object, first, count) && !SP_PLANTED_BUG(copy_reads_beside_undecided);
 }
 
+VolumeId layer_at_depth(const Stand& stand, size_t depth) {
+  return depth == 0 ? stand.layer : stand.below[depth - 1];
+}
+
+// The end of the layers from `depth` on that a read may look at. It asks for several, so that the
+// processor fetches their objects side by side.
+size_t decided_layers_end(const store::Store& store, const Stand& stand,
+                          const wire::ReadRequest& read, size_t depth) {
+  constexpr size_t layers_ahead = 12;
+  for (const size_t end = std::min(depth + layers_ahead, stand.below.size() + 1); depth < end;
+       ++depth) {
+    const ObjectId object{layer_at_depth(stand, depth), read.object.index};
+    if (object.volume == map::layer_of_lost ||
+        is_undecided(store, object, read.first_block, read.block_count))
+      break;
+  }
+  return depth;
+}
+
 // Null: they are not in memory.
 const BlockSet* holes_at_copy(const Context& context, LocalDisk& disk, uint32_t epoch,
                               ObjectId holes) {
@@ -53,12 +72,11 @@ LayerWalk find_layers(const Context& context, LocalDisk& disk, const Stand& stan
   const store::Store& store = *disk.store;
   BlockOwners owners(read, layers);
   BlockSet present;
-  for (size_t depth = 0; !owners.is_complete(); ++depth) {
-    const ObjectId object{depth == 0 ? stand.layer : stand.below[depth - 1], read.object.index};
-    if (object.volume == map::layer_of_lost ||
-        is_undecided(store, object, read.first_block, read.block_count))
-      return {};
+  for (size_t depth = 0, decided_end = 0; !owners.is_complete(); ++depth) {
+    if (depth == decided_end) decided_end = decided_layers_end(store, stand, read, depth);
+    if (depth == decided_end) return {};
     if (stand.below.empty()) break;
+    const ObjectId object{layer_at_depth(stand, depth), read.object.index};
     store.add_present(object, read.first_block, read.block_count, present);
     owners.take(object.volume, present);
     if (owners.is_complete() || depth == stand.below.size()) break;

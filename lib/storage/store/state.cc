@@ -141,7 +141,9 @@ uint32_t State::growth_of(const WriteRecord& record, const Object* object) {
 
 bool State::has_undecided(ObjectId id, uint32_t first, uint32_t count) const {
   const Object* object = find(id);
-  if (object == nullptr || object->undecided == 0) return false;
+  if (object == nullptr) return false;
+  if (first < limits::blocks_per_object) object->prefetch_slot(first);  // a read follows
+  if (object->undecided == 0) return false;
   const SetState* state = find_set(object->set);
   return std::any_of(state->undecided.begin(), state->undecided.end(), [&](const Undecided& write) {
     return touches(write.record, id, first, count);
