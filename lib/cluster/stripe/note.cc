@@ -78,8 +78,9 @@ BlockSet take_blocks(Reader& in) {
 std::vector<uint16_t> numbers_of(const BlockSet& blocks) {
   std::vector<uint16_t> numbers;
   numbers.reserve(blocks.count());
-  for (size_t block = 0; block < blocks.size(); ++block)
-    if (blocks.test(block)) numbers.push_back(static_cast<uint16_t>(block));
+  // The search of libstdc++ skips whole words.
+  for (size_t block = blocks._Find_first(); block < blocks.size(); block = blocks._Find_next(block))
+    numbers.push_back(static_cast<uint16_t>(block));
   return numbers;
 }
 
