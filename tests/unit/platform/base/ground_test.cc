@@ -1,6 +1,8 @@
 #include <doctest/doctest.h>
+#include <sys/mman.h>
 
 #include <memory>
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -74,6 +76,17 @@ TEST_CASE("buffers share memory between copies and are aligned") {
   a = Buffer();
   CHECK(as_text(b.bytes()) == "hello");
   CHECK(!a);
+}
+
+TEST_CASE("the large buffers of a burst go back to the system, except those kept for reuse") {
+  for (const size_t size : {size_t{64} << 10, size_t{1} << 20}) {
+    std::vector<Buffer> burst;
+    std::vector<std::byte*> places;
+    for (int i = 0; i < 100; ++i) places.push_back(burst.emplace_back(Buffer::allocate(size)).data());
+    burst.clear();
+    const auto is_mapped = [size](std::byte* place) { return ::msync(place, size, MS_ASYNC) == 0; };
+    CHECK(std::ranges::count_if(places, is_mapped) == 64);
+  }
 }
 
 TEST_CASE("a callback owns what it captures and can be moved") {
