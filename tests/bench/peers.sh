@@ -31,6 +31,7 @@ if [ -z "${SP_OWN_NETWORK:-}" ] && unshare --net ip link set lo up 2>/dev/null; 
 fi
 root=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(cd "$root" && realpath -m "${BUILD:-build}")
+. "$root/tests/bench/arguments.sh"
 . "$root/tests/bench/page.sh"
 . "$root/tests/bench/peer_ours.sh"
 . "$root/tests/bench/peer_systems.sh"
@@ -57,17 +58,6 @@ all_loads=( # key, name, percent of reads, depth, block in bytes
 )
 load_keys=${all_loads[*]%%|*}
 
-refuse() { echo "peers.sh: $*" >&2; exit 2; }
-check_number() { # variable, least value
-  [[ ${!1:-$2} =~ ^(0|[1-9][0-9]*)$ && ${!1:-$2} -ge $2 ]] ||
-    refuse "$1=${!1}: give a whole number of at least $2"
-}
-check_words() { # variable, allowed words
-  local word
-  for word in ${!1:-}; do
-    [[ " $2 " == *" $word "* ]] || refuse "$1: '$word' is not one of: $2"
-  done
-}
 for name in SPIN_US AGE_PERCENT SNAPSHOTS; do check_number $name 0; done
 check_number TURN_MS 100
 check_number TURNS 1
@@ -98,13 +88,6 @@ if [ -n "${OPENSSL:-}" ]; then
     refuse "OPENSSL: $OPENSSL lacks libssl.so.3 or libcrypto.so.3; name a folder with only these two"
 fi
 
-# Prints why this computer cannot use a way; nothing if it can.
-lack_of() { # way
-  local -A needs=([ublk]=/dev/ublk-control [nbd]=/dev/nbd0 [fuse]=/dev/fuse)
-  [ -n "${needs[$1]:-}" ] || return 0
-  PATH=$build/bin:$PATH "$root/examples/local-cluster.sh" check-devices || return 0
-  [ -e "${needs[$1]}" ] || echo "the kernel has no ${needs[$1]}"
-}
 ways=''
 for way in ${WAYS:-library ublk nbd}; do
   reason=$(lack_of "$way")

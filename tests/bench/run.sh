@@ -21,11 +21,10 @@ parts=( # name, whether it needs root, command, title (none if the command print
   "polling||polling.sh|Polling"
   "skeleton||beside_skeleton|Beside the skeleton"
   "direct||direct_write_bench.sh|Direct writes"
-  "encryption||security_bench.sh|Encrypted disks"
   "epoll||reactors|epoll beside io_uring"
   "vhost|root|vhost_bench.sh|Sockets for virtual machines"
   "threads|root|threads_bench.sh|Polling and threads of sp-block"
-  "targets||targets.sh|NVMe/TCP and iSCSI"
+  "features||features|Features and interfaces"
   "writes||write_costs|What a write costs a drive"
   "index||index_costs|Memory and reads of a disk"
   "snapshots||snapshot_bench.sh|Snapshots"
@@ -53,7 +52,7 @@ parts=( # name, whether it needs root, command, title (none if the command print
   "floors||floors|Parts by themselves"
 )
 names=${parts[*]%%|*}
-on_page="peers polling pgbench encryption targets index snapshots media erasure failures size scale backup"
+on_page="peers polling pgbench features index snapshots media erasure failures size scale backup"
 chosen=${*:-${PARTS:-$on_page}}
 [ "$chosen" != all ] || chosen=$names
 for name in $chosen; do
@@ -198,12 +197,13 @@ control_plane() {
 
 reactors() { reactors_bench.sh; echo; reactors_bench.sh "$disk_dir"; }
 sizes() { size_bench.sh; echo; names_bench.sh "${NAMES:-10000}"; }
+features() { compile ways_bench; features.sh; }
 claims() { compile sp-csi csi_tool; csi_bench.sh; }
 points() { care_bench.sh; echo; dr_bench.sh; }
 streams() { stream_bench.sh "$disk_dir"; }
 series() { series.sh; echo; usage.sh; }
 
-given=$(settings SECONDS_EACH REPEATS TURNS TURN_MS MEDIUM SIZE_MIB MIB GIB INDEX_GIB VOLUMES CLIENTS NAMES)
+given=$(settings SECONDS_EACH REPEATS ROWS WAYS KINDS SEED SMALL_KIB DEPTH TURNS TURN_MS MEDIUM SIZE_MIB MIB GIB INDEX_GIB VOLUMES CLIENTS NAMES)
 for part in "${parts[@]}"; do
   IFS='|' read -r name user command title <<<"$part"
   [[ " $chosen " == *" $name "* ]] || continue

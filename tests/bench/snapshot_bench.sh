@@ -50,7 +50,7 @@ kill "$loader" 2>/dev/null || true
 wait "$loader" 2>/dev/null || true
 sp-snap list image --format=tsv --no-header | cut -f1 | xargs sp-snap delete --now --yes >/dev/null
 have=0
-for length in 10 100 "$longest"; do
+for length in 100 "$longest"; do
   for ((; have < length; ++have)); do
     sp-snap create "image@chain-$have" >/dev/null
     [ $((have % 10)) -ne 0 ] || load image --reads 0 --depth 32 --operations 1000 --range 128M --ramp 0s >/dev/null

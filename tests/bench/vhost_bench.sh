@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# vhost_bench.sh: a vhost-user socket of sp-block beside qemu-storage-daemon over our NBD. peers.sh compares it with the client library.
+# vhost_bench.sh: a vhost-user socket of sp-block beside qemu-storage-daemon over our NBD. features.sh compares it with the client library.
 # sp-bench makes the load. Three servers on loopback have one disk in memory each. Prints Markdown. Needs root.
 # SECONDS_EACH=2: of each turn. REPEATS=3: turns of each way; the tables have their medians.
 # shellcheck disable=SC1091,SC2154 # what three_servers.sh has
