@@ -245,7 +245,8 @@ class IscsiWay final : public NetworkWay {
   }
   void arrived(Bytes head) {
     const uint64_t opcode = big_at(head, 0, 1), tag = big_at(head, 16, 4);
-    const bool has_status = opcode == response || (opcode == data_in && big_at(head, 1, 1) % 2 == 1);
+    const bool has_status =
+        opcode == response || (opcode == data_in && big_at(head, 1, 1) % 2 == 1);
     // TEST UNIT READY takes the unit attention of a new session.
     if (opcode == logged_in) return line_.send(head_of(command, 0x81, 0, 0));
     if (has_status && std::exchange(is_ready_, true)) return end(tag, big_at(head, 2, 2));
@@ -277,7 +278,15 @@ class NvmfWay final : public NetworkWay {
  private:
   static constexpr size_t head_bytes = 24, capsule_data_bytes = 16 << 10;
   static constexpr uint8_t fabrics = 0x7f, last = 4, success = 8;
-  enum Type : uint8_t { initialize, initialized, command = 4, response, data_out, data_in, r2t = 9 };
+  enum Type : uint8_t {
+    initialize,
+    initialized,
+    command = 4,
+    response,
+    data_out,
+    data_in,
+    r2t = 9
+  };
 
   static size_t bytes_after(Bytes head) { return little_at(head, 4, 4) - head_bytes; }
   static Octets head_of(Type type, size_t size, size_t data_bytes) {

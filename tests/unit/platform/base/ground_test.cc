@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 #include <sys/mman.h>
 
-#include <memory>
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -82,7 +82,8 @@ TEST_CASE("the large buffers of a burst go back to the system, except those kept
   for (const size_t size : {size_t{64} << 10, size_t{1} << 20}) {
     std::vector<Buffer> burst;
     std::vector<std::byte*> places;
-    for (int i = 0; i < 100; ++i) places.push_back(burst.emplace_back(Buffer::allocate(size)).data());
+    for (int i = 0; i < 100; ++i)
+      places.push_back(burst.emplace_back(Buffer::allocate(size)).data());
     burst.clear();
     const auto is_mapped = [size](std::byte* place) { return ::msync(place, size, MS_ASYNC) == 0; };
     CHECK(std::ranges::count_if(places, is_mapped) == 64);
