@@ -30,7 +30,7 @@ create() { # name, template, options of sp-volume create...
 # Overwrites one block in 64.
 scatter() { # name
   local size
-  for size in small large; do write_data "$1" $size --operations $((data[$size] * 4)); done
+  for size in small large; do write_data "$1" $size --operations $((${data[$size]} * 4)); done
 }
 delete() { # name...
   local name size
@@ -83,7 +83,7 @@ row_move() {
   healthy
   create row near
   for size in small large; do
-    quietly sp-volume move "row-$size" --template other --bandwidth "$((data[$size] * 2))K"
+    quietly sp-volume move "row-$size" --template other --bandwidth "$((${data[$size]} * 2))K"
   done
   measure "during a move" row
   [ "$(sp-volume moving --format=tsv --no-header | wc -l)" -eq 2 ] ||
