@@ -141,7 +141,7 @@ for row in $all_rows; do
 done
 paragraph "SEED=$seed drew requests of ${request_kib[small]} and ${request_kib[large]} KiB." \
   "The small volume has ${data[small]} MiB. The large one has $((volume_size[large] >> 20)) TiB," \
-  "with ${data[large]} MiB of data. Each figure is the median of $turns turns of $turn_ms" \
-  "ms.$lacking"
+  "with ${data[large]} MiB of data. Each figure is the median of its turns" \
+  "($turns of $turn_ms ms).$lacking"
 "$root/tests/bench/feature_table.py" <"$work/turns"
 [ ! -e "$work/copying" ] || cat "$work/copying"
