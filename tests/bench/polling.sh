@@ -9,6 +9,7 @@ shopt -s inherit_errexit
 . "$(dirname "$0")/three_servers.sh"
 declare -A spin_us=([always]=100 [never]=0) port_step=([default]=0 [always]=100 [never]=200)
 loops=() missed=0
+read -ra cores < <(python3 -c 'import os; print(*os.sched_getaffinity(0))')
 
 on() { # cluster, command...
   local name=$1 work=$work/$1 port=$((port + port_step[$1]))
@@ -26,6 +27,13 @@ prepare() {
   sp-volume create v --size 64M --template demo >/dev/null
   sp-bench v --yes --reads 0 --pattern sequential --block 1M --depth 8 --ramp 0s --time 10m --operations 256 >/dev/null
 }
+# On full cores, the rate depends more on which processes share a core than on anything else.
+place_servers() {
+  local node
+  for node in 1 2 3; do
+    taskset -apc "${cores[node % ${#cores[@]}]}" "$(cat "$work/cluster/run/serve$node.pid")" >/dev/null
+  done
+}
 
 cpu_ns() { # process...
   local process
@@ -40,12 +48,12 @@ with_share_of() { # processes, command...
   awk -v ns=$(($(cpu_ns "${processes[@]}") - before)) -v us=$(($(now_us) - from)) 'BEGIN { print ns / us }'
 }
 rate() { # percent of reads
-  SP_NODE=4 sp-bench v --yes --no-verify --format=tsv --ramp 50ms --time "${TURN_MS:-300}ms" --depth 1 \
+  SP_NODE=4 sp-bench v --yes --no-verify --format=tsv --ramp 100ms --time "${TURN_MS:-300}ms" --depth 1 \
     --reads "$1" ${spin_us[$name]:+--spin ${spin_us[$name]}us} |
     awk -F'\t' '$1 == "read" || $1 == "write" { rate += $3 } END { print rate }'
 }
 load() { with_share_of "${loops[*]}" rate "$1"; }
-rest() { with_share_of "$(cat "$work"/cluster/run/*.pid | xargs)" sleep 0.15; }
+rest() { with_share_of "$(cat "$work"/cluster/run/*.pid | xargs)" sleep 0.1; }
 
 # Writes a line for each round: the figures of the default, and those of the rival.
 take_turns() { # rival, command...
@@ -57,7 +65,7 @@ take_turns() { # rival, command...
     echo "$this $that" | xargs
   done >"$work/turns"
 }
-# On full cores a turn is quick or slow by where its processes land, so the sums are compared.
+# The ratio is that of the sums of all rounds.
 row() { # title, number of the figure, bound
   awk -v title="$1" -v n="$2" -v bound="$3" '
     { this += $n; that += $(n + NF / 2); above += $n > $(n + NF / 2) }
@@ -70,15 +78,17 @@ row() { # title, number of the figure, bound
 
 for each in "${!port_step[@]}"; do on "$each" prepare; done
 printf '| the default, divided by | ratio | rounds above 1 | bound |\n|---|---|---|---|\n'
+take_turns never rest # before small writes give the servers something to pack
+row "no polling: CPU at rest" 1 "at most 1.2"
 take_turns always load 0
 row "always polling: single writes a second" 1 "at least 0.9"
-take_turns never rest
-row "no polling: CPU at rest" 1 "at most 1.2"
-for _ in $(seq "$(nproc)"); do
+for core in "${cores[@]}"; do
   # A session of its own has a share of its own, as a guest has. The loop ends with this script.
-  setsid setpriv --pdeathsig KILL sh -c 'while :; do :; done' &
+  setsid setpriv --pdeathsig KILL taskset -c "$core" sh -c 'while :; do :; done' &
   loops+=($!)
 done
+for each in default never; do on "$each" place_servers; done
+taskset -pc "${cores[0]}" $$ >/dev/null
 for kind in reads:100 writes:0; do
   take_turns never load "${kind#*:}"
   row "no polling, full cores: single ${kind%:*} a second" 1 "at least 0.95"

@@ -59,7 +59,7 @@ class SpinPolicy {
                             : found_event      ? std::min(saved_ns, passed_ns / time_per_gain)
                                                : -saved_ns;
     balance_ns_ = std::min(balance_ns_ + passed_ns / time_per_loss, balance_max_ns);
-    balance_ns_ = std::max(balance_ns_ + gain_ns, -balance_max_ns);
+    balance_ns_ = std::max(balance_ns_ + gain_ns, -pause_max_ns / time_per_loss);
     if (balance_ns_ < 0) paused_until_ns_ = now_ns - balance_ns_ * time_per_loss;
   }
 
@@ -72,7 +72,7 @@ class SpinPolicy {
   static constexpr int64_t automatic_spin_ns = 100'000;
   static constexpr int64_t saved_ns = 20'000;
   static constexpr int64_t balance_max_ns = 10'000'000;
-  static constexpr int64_t time_per_loss = 200;
+  static constexpr int64_t time_per_loss = 400, pause_max_ns = 2'000'000'000;
   // Polling may pay beside a program that has a fifth of the core, but at the cost of that program.
   static constexpr int64_t time_per_gain = 8;
 
