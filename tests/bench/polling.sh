@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # polling.sh: the default polling beside polling that is always on, and beside none. Prints Markdown.
-# Three clusters take turns at single requests from a host without disks: first on idle cores, then
+# Two clusters take turns at single requests from a host without disks: first on idle cores, then
 # with a busy loop on each core. Exit 1 if a ratio misses its bound. Run it on an idle computer.
 # TURNS=21, TURN_MS=300: of each cluster at each load.
 # shellcheck disable=SC1091,SC2154 # what three_servers.sh has
@@ -15,9 +15,15 @@ on() { # cluster, command...
   local name=$1 work=$work/$1 port=$((port + port_step[$1]))
   SP_CONFIG=$work/cluster/sp.toml "${@:2}"
 }
+end_clusters() {
+  for each in "${!port_step[@]}"; do
+    on "$each" cluster down >/dev/null 2>&1 || true
+    rm -rf "${work:?}/$each"
+  done
+}
 finish() {
   [ "${#loops[@]}" -eq 0 ] || kill "${loops[@]}"
-  for each in "${!port_step[@]}"; do on "$each" cluster down >/dev/null 2>&1 || true; done
+  end_clusters
   rm -rf "$work"
 }
 trap finish EXIT
@@ -76,12 +82,15 @@ row() { # title, number of the figure, bound
     }' "$work/turns" || missed=1
 }
 
-for each in "${!port_step[@]}"; do on "$each" prepare; done
 printf '| the default, divided by | ratio | rounds above 1 | bound |\n|---|---|---|---|\n'
-take_turns never rest # before small writes give the servers something to pack
-row "no polling: CPU at rest" 1 "at most 1.2"
+for each in default always; do on "$each" prepare; done
 take_turns always load 0
 row "always polling: single writes a second" 1 "at least 0.9"
+# Small writes give the servers something to pack, so both rivals must have the same history.
+end_clusters
+for each in default never; do on "$each" prepare; done
+take_turns never rest
+row "no polling: CPU at rest" 1 "at most 1.2"
 for core in "${cores[@]}"; do
   # A session of its own has a share of its own, as a guest has. The loop ends with this script.
   setsid setpriv --pdeathsig KILL taskset -c "$core" sh -c 'while :; do :; done' &

@@ -58,8 +58,9 @@ class SpinPolicy {
     const int64_t gain_ns = away_ns > spin_ns_ ? spin_ns_ - away_ns
                             : found_event      ? std::min(saved_ns, passed_ns / time_per_gain)
                                                : -saved_ns;
-    balance_ns_ = std::min(balance_ns_ + passed_ns / time_per_loss, balance_max_ns);
-    balance_ns_ = std::max(balance_ns_ + gain_ns, -pause_max_ns / time_per_loss);
+    if (balance_ns_ < trial_ns)
+      balance_ns_ = std::min(balance_ns_ + passed_ns / time_per_loss, trial_ns);
+    balance_ns_ = std::clamp(balance_ns_ + gain_ns, -pause_max_ns / time_per_loss, balance_max_ns);
     if (balance_ns_ < 0) paused_until_ns_ = now_ns - balance_ns_ * time_per_loss;
   }
 
@@ -71,7 +72,8 @@ class SpinPolicy {
 
   static constexpr int64_t automatic_spin_ns = 100'000;
   static constexpr int64_t saved_ns = 20'000;
-  static constexpr int64_t balance_max_ns = 10'000'000;
+  // Time alone earns less than a busy program's turn on a core. Only polls that pay earn more.
+  static constexpr int64_t trial_ns = 2'000'000, balance_max_ns = 10'000'000;
   static constexpr int64_t time_per_loss = 400, pause_max_ns = 2'000'000'000;
   // Polling may pay beside a program that has a fifth of the core, but at the cost of that program.
   static constexpr int64_t time_per_gain = 8;
@@ -81,7 +83,7 @@ class SpinPolicy {
   int64_t waiting_since_ns_ = 0;
   bool waiting_ = false;
   int64_t credit_ns_ = 0;
-  int64_t balance_ns_ = balance_max_ns;
+  int64_t balance_ns_ = trial_ns;
   int64_t polled_ns_ = 0, paused_until_ns_ = 0;
 };
 

@@ -84,6 +84,14 @@ TEST_CASE("the default gives way on full cores, and polls again when they are fr
   }
 }
 
+TEST_CASE("after a rest, one turn of a busy program is enough to give way") {
+  SpinPolicy policy(spin_automatic);
+  int64_t now_ns = Duration(1h).count();
+  CHECK(waits_polled(policy, now_ns, 100, 40us) > 0);
+  policy.polled(now_ns, true, Duration(3ms).count());
+  CHECK(waits_polled(policy, now_ns, 100, 40us) == 0);
+}
+
 TEST_CASE("the default gives way to a program that gets only a fifth of the core") {
   SpinPolicy policy(spin_automatic);
   int64_t now_ns = 1, polls = 0;
@@ -93,7 +101,7 @@ TEST_CASE("the default gives way to a program that gets only a fifth of the core
 
 TEST_CASE("the default keeps polling beside other pollers, and beside short jobs") {
   SpinPolicy policy(spin_automatic);
-  int64_t now_ns = 1, job_ns = 0;
+  int64_t now_ns = 1, job_ns = Duration(50ms).count();
   const auto shared = [&job_ns](int64_t at_ns) -> Duration {
     if (at_ns < job_ns) return 60us;
     job_ns = at_ns + Duration(50ms).count();
