@@ -8,7 +8,6 @@
 #include "access/attach/fd_store_linux.h"
 #include "api/fields.h"
 #include "platform/base/units.h"
-#include "platform/io/spin_policy.h"
 #include "tools/cli/daemon.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/identity.h"

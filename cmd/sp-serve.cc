@@ -6,7 +6,6 @@
 #include "health/sheet_file_linux.h"
 #include "platform/io/linux/real_host.h"
 #include "platform/io/pinning.h"
-#include "platform/io/spin_policy.h"
 #include "platform/os/machine_linux.h"
 #include "storage/nvme/server_disks_linux.h"
 #include "storage/server/server.h"

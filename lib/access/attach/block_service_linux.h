@@ -22,7 +22,7 @@ struct BlockServiceOptions {
   AttachOptions folders;
   Follower::IdText id_text = nullptr;
   WriteOptions writes;
-  // One thread that is not pinned and does not poll is the main thread itself.
+  // One thread that is not pinned and has no `poll` is the main thread itself.
   uint32_t threads = 0;  // 0: one for each of `cpus`, or else for each 16 CPUs of the host
   std::vector<uint32_t> cpus;
   io::Duration poll{0};

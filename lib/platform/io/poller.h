@@ -43,7 +43,8 @@ class Polling {
 class PollingReactor {
  public:
   [[nodiscard]] virtual std::unique_ptr<Polling> poll(Poller& poller) = 0;
-  // How long the reactor polls after its last event. At 0 commands should use interrupts.
+  // How long the reactor polls after its last event, or spin_automatic, which is negative. Commands
+  // should use interrupts unless it is above 0.
   virtual Duration spin() const = 0;
 
  protected:

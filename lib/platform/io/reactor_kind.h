@@ -1,5 +1,7 @@
 // ReactorKind: the kernel interface on which a real host waits for events and does its I/O.
+// And the default of how long it polls.
 #pragma once
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -8,6 +10,9 @@ namespace sp::io {
 
 // `automatic` is io_uring where that works, and epoll elsewhere.
 enum class ReactorKind : uint8_t { automatic, io_uring, epoll };
+
+// In place of a time to poll for: the reactor polls while that pays (io/spin_policy.h).
+constexpr std::chrono::microseconds spin_automatic(-1);
 
 // The word in sp.toml and in SP_REACTOR.
 constexpr std::string_view reactor_name(ReactorKind kind) {

@@ -18,10 +18,9 @@
 #include <cstdint>
 #include <utility>
 
-namespace sp::io {
+#include "platform/io/reactor_kind.h"
 
-// In place of a time to poll for.
-constexpr std::chrono::microseconds spin_automatic(-1);
+namespace sp::io {
 
 class SpinPolicy {
  public:

@@ -13,7 +13,6 @@
 #include "platform/base/bytes.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
-#include "platform/io/spin_policy.h"
 #include "tools/cli/node_keys.h"
 #include "tools/cli/own_host.h"
 #include "tools/cli/text_file.h"

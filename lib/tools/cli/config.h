@@ -27,8 +27,8 @@ struct ServerConfig {
   uint64_t table_memory = 64u << 20;  // of each disk, see store::Options::table_bytes_max
   io::Duration scrub_period = std::chrono::hours(14 * 24);  // of each disk; 0: never by itself
   std::optional<uint32_t> cpu;                              // the one that it runs on; none: any
-  std::chrono::microseconds spin{0};   // polls for so long after work; default 200 us with `cpu`
-  uint64_t sums_memory = 2100u << 20;  // for each TiB of its disks
+  std::chrono::microseconds spin = io::spin_automatic;      // of polling; 200 us with `cpu`
+  uint64_t sums_memory = 2100u << 20;                       // for each TiB of its disks
   bool packing = true;
 };
 
@@ -44,11 +44,11 @@ struct NodeConfig {
   bool mgmt = false;
   std::string state_dir = "/var/lib/sp";
   std::string block_dir = "/dev/storpool";
-  bool block_devices = true;                // false: volumes get only vhost-user sockets
-  uint32_t block_threads = 0;               // 0: sp-block chooses
-  std::vector<uint32_t> block_cpus;         // one for each thread; empty: not pinned
-  std::chrono::microseconds block_poll{0};  // default 50 us with `block_cpus`
-  std::string vhost_group;                  // empty: no vhost-user sockets
+  bool block_devices = true;         // false: volumes get only vhost-user sockets
+  uint32_t block_threads = 0;        // 0: sp-block chooses
+  std::vector<uint32_t> block_cpus;  // one for each thread; empty: not pinned
+  std::chrono::microseconds block_poll = io::spin_automatic;  // 50 us with `block_cpus`
+  std::string vhost_group;                                    // empty: no vhost-user sockets
   std::string vhost_dir = "/run/storpool/vhost";
   io::Duration wait_for_room = io::Duration::max();  // of writes, when disks are full
   Shortcuts shortcuts;

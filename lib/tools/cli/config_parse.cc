@@ -38,7 +38,6 @@
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
 #include "platform/io/drive_name.h"
-#include "platform/io/spin_policy.h"
 #include "tools/cli/config.h"
 #include "tools/cli/disk_secret.h"
 #include "tools/cli/hint.h"
@@ -275,7 +274,7 @@ void read_cpu_and_spin(Section& section, const toml::table& table, ServerConfig&
     else
       section.wrong(*cpu, "cpu", fmt::format("the number of a CPU, 0 to {}", cpu_max));
   }
-  server.spin = server.cpu ? std::chrono::microseconds(200) : io::spin_automatic;
+  if (server.cpu) server.spin = std::chrono::microseconds(200);
   read_poll_time(section, table, "spin", server.spin);
 }
 
@@ -392,7 +391,6 @@ std::vector<uint32_t> parse_cpu_list(std::string_view text) {
 }
 
 void read_block_threads(Section& section, const toml::table& table, NodeConfig& node) {
-  node.block_poll = io::spin_automatic;
   if (std::string cpus; section.text("block_cpus", cpus) && !cpus.empty()) {
     node.block_cpus = parse_cpu_list(cpus);
     node.block_poll = std::chrono::microseconds(50);

@@ -12,7 +12,6 @@
 #include <ctime>
 
 #include "platform/io/linux/real_host.h"
-#include "platform/io/spin_policy.h"
 #include "platform/os/signals_linux.h"
 #include "tools/cli/exit_code.h"
 

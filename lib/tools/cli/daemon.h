@@ -33,8 +33,8 @@ namespace sp::cli {
 // --verbose, --spin: what all services share.
 struct DaemonOptions {
   bool verbose = false;
-  bool once = false;  // ends by itself, used like a command: logs warnings only
-  std::chrono::microseconds spin{0};
+  bool once = false;                  // ends by itself, used like a command: logs warnings only
+  std::chrono::microseconds spin{0};  // add() makes io::spin_automatic the default
   io::ReactorKind reactor = io::ReactorKind::automatic;
   void add(Options& options);
   // These options with what sp.toml sets for this node. Errors are left to the service's start.

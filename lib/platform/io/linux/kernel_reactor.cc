@@ -251,7 +251,8 @@ void KernelReactor::await_event(int64_t until_ns) {
     const int64_t end_ns =
         std::min(until_ns, std::max(expected_ns, policy_.poll_until_ns(now_ns, commands_open)));
     const int64_t yield_from_ns = has_own_cpu_ ? INT64_MAX : expected_ns;
-    if (end_ns > now_ns && (spin_for_completion(now_ns, end_ns, yield_from_ns) || end_ns == until_ns))
+    if (end_ns > now_ns &&
+        (spin_for_completion(now_ns, end_ns, yield_from_ns) || end_ns == until_ns))
       return;
   }
   for (Poller* poller : pollers_) {

@@ -136,8 +136,8 @@ TEST_CASE("the default polls neither at rest, nor for long where its polls find 
 TEST_CASE("a CPU quota is found in the own control group and above it, in both versions") {
   const auto finds = [](const char* groups, const std::string& file, const char* text) {
     const Directory root("/dev/shm");
-    for (const auto& [name, content] :
-         {std::pair("/proc/self/cgroup" + std::string(), groups), {"/sys/fs/cgroup" + file, text}}) {
+    for (const auto& [name, content] : {std::pair("/proc/self/cgroup" + std::string(), groups),
+                                        {"/sys/fs/cgroup" + file, text}}) {
       const std::filesystem::path path = root.path() + name;
       std::filesystem::create_directories(path.parent_path());
       std::ofstream(path) << content;

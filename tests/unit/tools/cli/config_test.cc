@@ -8,8 +8,6 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "platform/io/spin_policy.h"
-
 using namespace sp;
 using namespace sp::cli;
 
