@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr uint16_t small_segment_bytes = 1200;  // fits the smallest MTU of IPv6
+constexpr uint16_t small_segment_bytes = 536;  // fits the 576 bytes that each IPv4 host takes
 constexpr io::Duration hurried_tick = 250ms;
 constexpr io::Duration calm_tick = 1s;
 constexpr auto hurry_for = 2s;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "cluster/map/suspension.h"
 #include "cluster/map/target_rules.h"
 #include "consensus/beacon/leader.h"
 #include "platform/base/planted.h"
@@ -30,6 +31,22 @@ constexpr auto hears_fresh = 400ms;
 // Longer than a beacon that has just started needs to reach all others.
 constexpr auto missed_for_sure_after = 1500ms;
 constexpr size_t own_evictions_max = 256;  // after one survey
+
+// A slow copy is better than none, as for a suspension. And a recovery may fill a good link.
+bool keeps_slow_node(const map::Map& map, NodeId node) {
+  const auto is_there = [&](DiskId disk) {
+    return map.disks.contains(disk) && map.disks.at(disk).server.node == node;
+  };
+  const auto recovers = [&](const auto& row) {
+    const map::DiskSet& set = row.second;
+    return !set.recovering.empty() && (std::ranges::any_of(set.recovering, is_there) ||
+                                       (!set.acting.empty() && is_there(set.acting.front())));
+  };
+  const auto is_needed = [&](const auto& row) {
+    return is_there(row.first) && !map::dependent_on(map, row.first).empty();
+  };
+  return std::ranges::any_of(map.sets, recovers) || std::ranges::any_of(map.disks, is_needed);
+}
 
 }  // namespace
 
@@ -77,6 +94,13 @@ map::NodeMask Leader::choose_kept_nodes() {
 
 void Leader::follow_links() {
   if (std::exchange(links_.longest_wait, {}) >= wait_that_ends_trials) links_.watch.end_trials();
+  const io::Instant now = host_.clock.now();
+  // One at a time, because each may be spared only beside the others.
+  for (const NodeId node : map::nodes_of(links_.watch.slow_nodes(now))) {
+    if ((links_.watch.culprits() & ~links_.apart) != 0) break;
+    if ((links_.apart & mask_of(node)) == 0 && !keeps_slow_node(consensus_.state().map(), node))
+      links_.watch.blame_node(node, now);
+  }
   const map::NodeMask kept = choose_kept_nodes();
   const map::NodeMask before = std::exchange(links_.apart, links_.watch.nodes() & ~kept);
   for (const NodeId node : map::nodes_of(links_.apart & ~before)) {
@@ -95,7 +119,6 @@ void Leader::follow_links() {
     };
     if (std::ranges::all_of(map::nodes_of(kept), is_bad)) links_.stranded |= mask_of(node);
   }
-  const io::Instant now = host_.clock.now();
   if ((links_.apart & ~before) != 0 || now - links_.declared >= repeat_down_after) {
     links_.declared = now;
     for (const auto& [id, service] : consensus_.state().map().services) {
@@ -314,7 +337,8 @@ void Leader::acquit_disks(NodeId complainer, wire::Report& report) const {
   const auto& disks = consensus_.state().map().disks;
   std::erase_if(report.news.slow.disks, [&](DiskId id) {
     const auto disk = disks.find(id);
-    return disk != disks.end() && links_.watch.is_suspect(complainer, disk->second.server.node);
+    return disk != disks.end() &&
+           links_.watch.is_suspect(complainer, disk->second.server.node, host_.clock.now());
   });
 }
 

@@ -1,5 +1,5 @@
-// Surveys: when some service misses another one, all nodes with servers or votes try to connect to
-// each other. With good links there is none.
+// Surveys: when some service misses another one or hears it late, all nodes with servers or votes
+// try to connect to each other. With good links there is none.
 #include <algorithm>
 
 #include "consensus/beacon/leader.h"
@@ -21,15 +21,25 @@ constexpr auto slow_round_from = 100ms;
 constexpr auto heard_lately = 300ms;
 constexpr auto complaint_counts_for = 1s;
 
-// To some peer.
-bool has_only_lossy_ways(const wire::NetworkNews& news) {
+// The peers to which some way loses packets or flaps, and none is good.
+map::NodeMask lossy_peers(const wire::NetworkNews& news) {
   map::NodeMask lossy = 0, good = 0;
   for (const wire::WayNews& way : news.ways) {
     if (way.state == wire::WayState::good) good |= mask_of(way.peer);
     if (way.state == wire::WayState::loss || way.state == wire::WayState::flaps)
       lossy |= mask_of(way.peer);
   }
-  return (lossy & ~good) != 0;
+  return lossy & ~good;
+}
+
+// The load of either beacon counts here, so only a survey can tell whether the link is slow.
+map::NodeMask late_peers(const wire::NetworkNews& news) {
+  map::NodeMask late = 0, prompt = 0;
+  for (const wire::WayNews& way : news.ways) {
+    if (way.round_trip_us != 0)
+      (way.round_trip_us >= slow_link_from_us ? late : prompt) |= mask_of(way.peer);
+  }
+  return late & ~prompt;
 }
 
 }  // namespace
@@ -97,7 +107,7 @@ bool Leader::awaits_survey(const Held& held, map::NodeMask nodes, io::Duration s
   return true;
 }
 
-// Early signs are a slow round, and beacons that miss each other or lose packets.
+// Early signs are a slow round, and beacons that miss each other, lose packets or answer late.
 bool Leader::suspects_links() const {
   const io::Instant now = host_.clock.now();
   if (round_tag_ != 0 && round_index_ == 0 && now - round_started_ > slow_round_from) return true;
@@ -110,7 +120,8 @@ bool Leader::suspects_links() const {
   storage &= heard_nodes(heard_lately);
   return std::ranges::any_of(map::nodes_of(storage), [&](NodeId node) {
     const NodeWatch& watch = nodes_.at(node);
-    return (storage & ~watch.hears & ~mask_of(node)) != 0 || has_only_lossy_ways(watch.networks);
+    return (storage & ~watch.hears & ~mask_of(node)) != 0 || lossy_peers(watch.networks) != 0 ||
+           (storage & late_peers(watch.networks)) != 0;
   });
 }
 
@@ -182,9 +193,18 @@ void Leader::finish_survey() {
     if ((alive & mask_of(node)) == 0 || results.empty()) continue;
     measuring |= mask_of(node);
     for (const wire::LinkResult& result : results) {
-      if (servers.contains(result.service)) to_servers.add(node, result);
-      if (result.service.kind == ServiceKind::beacon) to_beacons.add(node, result);
+      const bool is_beacon = result.service.kind == ServiceKind::beacon;
+      // Beside two servers, only a voter without one shows how quick a link can be.
+      if (is_beacon ? (storage & mask_of(result.service.node)) == 0
+                    : servers.contains(result.service))
+        to_servers.add(node, result);
+      if (is_beacon) to_beacons.add(node, result);
     }
+  }
+  for (const auto& [node, watch] : nodes_) {
+    if (mask_of(node) == 0) continue;
+    for (const NodeId peer : map::nodes_of(lossy_peers(watch.networks)))
+      to_servers.doubt(node, peer);
   }
   links_.known_since = links_.begun;
   links_.watch.take(std::move(to_servers), storage,

@@ -3,6 +3,7 @@
 //
 // A link that was found broken is *distrusted* until it has passed a trial. The trial is twice as
 // long after each relapse, so a link that flaps or loses packets causes ever fewer changes.
+// A link that is only slow or lossy is distrusted when one of its ends is blamed for it.
 #pragma once
 #include <map>
 #include <optional>
@@ -15,6 +16,8 @@
 
 namespace sp::beacon {
 
+constexpr uint32_t slow_link_from_us = 50'000;
+
 enum class LinkQuality : uint8_t { unknown, good, slow, lossy, broken };
 constexpr bool is_troubled(LinkQuality quality) { return quality > LinkQuality::good; }
 
@@ -23,9 +26,13 @@ class LinkResults {
  public:
   // Of several servers on one node, the worst counts.
   void add(NodeId from, const wire::LinkResult& result);
+  // The beacons' own connection loses packets or flaps. A survey is too brief to see that.
+  void doubt(NodeId a, NodeId b) { doubted_.cut(a, b); }
+  bool is_doubted(NodeId a, NodeId b) const { return !doubted_.works(a, b); }
   LinkQuality quality(NodeId a, NodeId b) const;  // both directions together
   bool is_cut(NodeId from, NodeId to) const;      // no try has succeeded
   bool has_failures(NodeId from, NodeId to) const;
+  map::NodeMask nodes() const { return nodes_; }  // that have measured
   size_t troubled_links(NodeId node, map::NodeMask others) const;
 
  private:
@@ -33,6 +40,8 @@ class LinkResults {
   std::optional<uint32_t> round_trip_us(NodeId a, NodeId b) const;
 
   std::map<std::pair<NodeId, NodeId>, wire::LinkResult> results_;
+  map::NodeMask nodes_ = 0;
+  map::LinkMatrix doubted_;
   mutable std::optional<uint32_t> quickest_us_;  // of all links
 };
 
@@ -52,11 +61,15 @@ class LinkWatch {
   // A server finds a disk of the other node sick. True: the link is the cause. The end with more
   // troubled links is then a culprit for as long as the link is distrusted.
   bool blame_link(NodeId complainer, NodeId accused, io::Instant now);
-  void end_trials();  // of the links that work again
+  // Those that have long been slow to all others, although two others are near each other.
+  map::NodeMask slow_nodes(io::Instant now) const;
+  void blame_node(NodeId node, io::Instant now);  // for all of its links
+  void end_trials();                              // of the links that work again
 
   const LinkResults& results() const { return results_; }
   map::NodeMask nodes() const { return nodes_; }  // of the last survey
-  bool is_suspect(NodeId a, NodeId b) const;      // troubled or distrusted
+  // It may be the cause of what a server holds against a disk.
+  bool is_suspect(NodeId a, NodeId b, io::Instant now) const;
   map::NodeMask distrusted_ends() const;
   bool wants_survey() const;
   map::LinkMatrix trusted() const;
@@ -71,13 +84,18 @@ class LinkWatch {
     bool is_distrusted = false;
     NodeId culprit = 0;
     io::Duration trial = trial_min;
-    io::Instant trial_end;
-    std::optional<io::Instant> passed;  // a whole trial, last
+    io::Instant trial_end{};
+    std::optional<io::Instant> passed{};  // a whole trial, last
+    std::optional<io::Instant> slow_since{};
+    io::Instant excuses_until{INT64_MIN};  // the disks behind it
   };
   using Ends = std::pair<NodeId, NodeId>;  // the lower number first
   static Ends ends_of(NodeId a, NodeId b) { return {std::min(a, b), std::max(a, b)}; }
   static bool is_on_trial(const Link& link);
+  static bool stays_slow(const Link& link, io::Instant now);
   static void distrust(Link& link, io::Instant now);
+  void note_quality(Ends ends, bool has_complaint, io::Instant now);
+  Ends worse_end_first(Ends ends, map::NodeMask among) const;  // of equals, the first stays so
 
   LinkResults results_;
   map::NodeMask nodes_ = 0;

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "cluster/wire/beacon_messages.h"
+#include "cluster/wire/path_rules.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 
@@ -15,6 +16,10 @@ namespace {
 constexpr auto dial_back_after = std::chrono::seconds(1);
 constexpr auto all_ways_down_after = std::chrono::seconds(3);  // longer than dialling again takes
 constexpr auto unheard_after = limits::peer_ping_interval * 3 / 2;
+constexpr auto own_pause_from = limits::node_silent_after / 3;
+constexpr size_t isolations_of_flapping = 3;
+constexpr auto isolation_remembered_for = std::chrono::minutes(2);
+constexpr auto flapping_ends_after = std::chrono::seconds(15);
 constexpr auto removed_backoff_max = std::chrono::seconds(10);
 }  // namespace
 
@@ -112,7 +117,7 @@ void Peers::adopt(LinkId id, NodeId node, uint64_t start_id) {
     links_.close(peer.link);
   }
   peer.link = id;
-  peer.start_id = start_id;
+  if (std::exchange(peer.start_id, start_id) != start_id) isolations_.clear();  // it had ended
   if (start_id == peer.proved) peer.unanswered.reset();
   peer.ready = true;
   peer.greeted = false;
@@ -228,8 +233,25 @@ uint8_t Peers::protocol(NodeId node) const {
   return connected(node) ? links_.protocol(peers_.at(node).link) : 0;
 }
 
+// Several peers have fallen silent together, and nobody is heard although this process runs.
+void Peers::note_isolation(io::Instant now) {
+  if (now - std::exchange(ticked_, now) >= own_pause_from) awake_since_ = now;
+  io::Instant last = wire::long_ago, before_last = wire::long_ago;
+  for (const auto& [node, peer] : peers_) {
+    if (peer.start_id == 0) continue;
+    before_last = std::max(before_last, std::min(last, peer.heard));
+    last = std::max(last, peer.heard);
+  }
+  if (last <= awake_since_ || now - last < limits::node_silent_after ||
+      last - before_last > unheard_after || (!isolations_.empty() && isolations_.back() == last))
+    return;
+  isolations_.push_back(last);
+  if (isolations_.size() > isolations_of_flapping) isolations_.pop_front();
+}
+
 void Peers::tick() {
   const io::Instant now = host_.clock.now();
+  note_isolation(now);
   for (auto& [node, peer] : peers_) {
     if (peer.ready && now - peer.heard > limits::peer_silent_after) {
       const LinkId silent = peer.link;
@@ -276,8 +298,14 @@ LinkId Peers::dial(NodeId node, Peer& peer) {
 std::vector<wire::WayNews> Peers::ways() const {
   std::vector<wire::WayNews> ways;
   const io::Instant now = host_.clock.now();
+  const bool flaps = isolations_.size() == isolations_of_flapping &&
+                     now - isolations_.front() < isolation_remembered_for &&
+                     now - isolations_.back() < flapping_ends_after;
   for (const auto& [node, peer] : peers_) {
-    if (peer.ready) {
+    if (flaps) {
+      for (uint8_t network = 0; network < limits::networks_max; ++network)
+        ways.push_back({node, network, wire::WayState::flaps});
+    } else if (peer.ready) {
       std::ranges::copy(links_.ways(peer.link), std::back_inserter(ways));
     } else if (peer.missed_since && now - *peer.missed_since >= all_ways_down_after) {
       const auto for_ms =

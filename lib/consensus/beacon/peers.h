@@ -12,6 +12,7 @@
 // address for a while, and the leader does not hear the node either, it may have moved, as when
 // sp.toml was changed elsewhere first. Thread rule: one reactor.
 #pragma once
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -73,7 +74,8 @@ class Peers {
   Error why_nobody_leads() const;
   // Nodes that are a process at their address, and another one elsewhere, which is refused.
   std::vector<wire::Double> doubles() const;
-  // To the nodes that this one has dialled, and to nodes that are up and cannot be reached.
+  // To the nodes that this one has dialled, and to nodes that are up and cannot be reached. To all
+  // nodes if this one loses all of them again and again.
   std::vector<wire::WayNews> ways() const;
 
  private:
@@ -114,6 +116,7 @@ class Peers {
   bool is_replaced(const Peer& peer) const;
   LinkId dial(NodeId node, Peer& peer);
   void adopt(LinkId id, NodeId node, uint64_t start_id);
+  void note_isolation(io::Instant now);
   std::string why_absent(const Peer& peer) const;
   // peers_identity.cc
   bool is_proved(NodeId node, const Peer& peer, uint64_t start_id) const;
@@ -132,6 +135,9 @@ class Peers {
   uint32_t told_incarnation_ = 0;     // likewise
   std::map<LinkId, NodeId> by_link_;  // that are dialled, or in use
   std::map<LinkId, Unproved> unproved_;
+  // When the last few began. They end connections, so these cannot count them.
+  std::deque<io::Instant> isolations_;
+  io::Instant ticked_ = host_.clock.now(), awake_since_ = ticked_;
 };
 
 }  // namespace sp::beacon

@@ -61,7 +61,28 @@ std::string LinkWarnings::why_apart(NodeId node) const {
   return fmt::format("{}", fmt::join(reasons, "; "));
 }
 
+void LinkWarnings::find_slow_links(const map::Map& map, Findings& findings) const {
+  const auto is_in_use = [&](NodeId node) {
+    return map.nodes.contains(node) && map.nodes.at(node).up && !is_apart(node);
+  };
+  std::map<NodeId, std::set<NodeId>> far_ends;
+  for (const wire::BadLink& link : news_.bad) {
+    if (link.fault == LinkFault::slow && is_in_use(link.from) && is_in_use(link.to))
+      far_ends[link.from].insert(link.to);
+  }
+  for (const auto& [id, others] : far_ends) {
+    Finding& finding = findings.warn(
+        FindingCode::network_slow,
+        fmt::format("packets between node {} ({}) and node{} {} are slow; its disks stay in use",
+                    id, map.nodes.at(id).name, others.size() == 1 ? "" : "s",
+                    api::some_numbers(others)));
+    finding.of_node(id);
+    if (others.size() == 1) finding.of_nodes(others);
+  }
+}
+
 void LinkWarnings::find(const map::Map& map, Findings& findings) const {
+  find_slow_links(map, findings);
   for (const NodeId id : news_.apart) {
     const auto node = map.nodes.find(id);
     if (node == map.nodes.end() || !node->second.up) continue;

@@ -1,5 +1,5 @@
 // What sp-status says about the leader's verdict on the links (consensus/beacon/leader_links.cc).
-// Links that set no node apart are named by NETWORK and its relatives. A plain value.
+// Broken links that set no node apart are named by NETWORK and its relatives. A plain value.
 #pragma once
 #include <string>
 
@@ -18,6 +18,7 @@ class LinkWarnings {
 
  private:
   std::string why_apart(NodeId node) const;
+  void find_slow_links(const map::Map& map, Findings& findings) const;
 
   wire::LinkNews news_;
 };

@@ -1,6 +1,7 @@
 #include "sim/check/status_check.h"
 
 #include <algorithm>
+#include <set>
 
 #include "cluster/map/fault_sets.h"
 #include "sim/cluster/cluster.h"
@@ -19,6 +20,23 @@ bool depends_on_one_node(const map::Map& map) {
   const auto manages = [](const auto& service) { return service.first.kind == ServiceKind::mgmt; };
   return std::ranges::count_if(map.nodes, votes) < 3 ||
          std::ranges::count_if(map.services, manages) == 1;
+}
+
+// A finding foresees one more snapshot, which can double the objects.
+bool names_only_filling_disks(const Cluster& cluster, const api::Value& finding) {
+  std::set<int64_t> filling;
+  for (const Cluster::Node& node : cluster.nodes) {
+    if (!node.server || !node.server->server) continue;
+    for (const wire::DiskReport& disk : node.server->server->make_report().disks) {
+      if (100 * disk.blocks_used >= limits::fill_percent_warning * disk.blocks_total ||
+          200 * disk.objects_used >= limits::fill_percent_warning * disk.objects_total)
+        filling.insert(disk.disk);
+    }
+  }
+  const auto fills = [&](const api::Value& disk) {
+    return filling.contains(disk.integer_or_zero());
+  };
+  return !filling.empty() && std::ranges::all_of(finding["disks"].elements(), fills);
 }
 
 bool is_left(const Cluster& cluster, const api::Value& finding) {
@@ -42,13 +60,11 @@ bool is_left(const Cluster& cluster, const api::Value& finding) {
   if (code == "COLUMNS-MISSING")  // too few disks are left
     return any_row(map.bands,
                    [](const map::Band& band) { return std::ranges::count(band.wanted, 0) > 0; });
-  // The simulated disks are small, and a finding foresees the objects of one more snapshot.
-  if (code == "DISK-FULL") return true;
+  if (code == "DISK-FULL") return names_only_filling_disks(cluster, finding);
   if (code == "DISK-ERRORS")
     return finding["text"].text_or_empty().find("are repaired") != std::string::npos;
-  // A leap of all clocks, and the troubles of a network, are remembered for a while.
-  if (code == "CLOCK-WRONG") return finding["nodes"].elements().empty();
-  return code == "NETWORK-FLAPS" || code == "NETWORK-LOSS" || code == "NETWORK-DAMAGE";
+  // A leap of all clocks is remembered for a while.
+  return code == "CLOCK-WRONG" && finding["nodes"].elements().empty();
 }
 
 }  // namespace

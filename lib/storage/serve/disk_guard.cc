@@ -43,7 +43,8 @@ DiskGuard::DiskGuard(Context& context, std::function<void(DiskId, Opened)> open_
 
 DiskLimits DiskGuard::limits_of(const LocalDisk& disk) const {
   const DiskLimits& limits = disk.row.solid_state ? solid_limits : turning_limits;
-  return {hasty(limits.latency), hasty(limits.silence)};
+  return {
+      .latency = hasty(limits.latency), .silence = hasty(limits.silence), .steady = limits.steady};
 }
 
 void DiskGuard::tick() {
@@ -149,7 +150,7 @@ wire::DiskVerdict DiskGuard::verdict(DiskId disk) const {
 std::string DiskGuard::slow_text(const LocalDisk& disk) const {
   return "it is slow: nearly all of its requests take " +
          text(watches_.at(disk.id).judge.latency()) + ", and should take less than " +
-         text(limits_of(disk).latency);
+         text(watches_.at(disk.id).judge.limit());
 }
 
 void DiskGuard::watch_in_use(LocalDisk& disk) {

@@ -8,6 +8,18 @@ namespace {
 constexpr double nearly = 0.9;
 constexpr int64_t others_factor = 4;  // slower than them by so much
 constexpr int64_t load_divisor = 8;   // a disk that ends requests so much faster is only busy
+// Fewer may each have met a sleeping drive.
+constexpr uint64_t steady_from_requests = 10;
+
+io::Duration time_of_nth(const io::DiskCounts& before, const io::DiskCounts& after,
+                         uint64_t wanted) {
+  size_t place = 0;
+  for (uint64_t seen = 0; place + 1 < after.ended.size(); ++place) {
+    seen += after.ended[place] - before.ended[place];
+    if (seen >= wanted) break;
+  }
+  return io::DiskCounts::time_of(place);
+}
 
 io::Duration busy_time(const io::DiskCounts& counts, io::Instant now) {
   return counts.in_flight == 0 ? counts.busy : counts.busy + (now - counts.busy_counted);
@@ -21,11 +33,8 @@ DiskWindow window_between(const io::DiskCounts& before, const io::DiskCounts& af
   window.each = (after.busy - before.busy) /
                 static_cast<int64_t>(std::max(after.work - before.work, window.ended));
   const auto wanted = static_cast<uint64_t>(static_cast<double>(window.ended) * nearly + 0.5);
-  uint64_t seen = 0;
-  for (size_t i = 0; i < after.ended.size() && seen < wanted; ++i) {
-    seen += after.ended[i] - before.ended[i];
-    window.nearly_all = io::DiskCounts::time_of(i);
-  }
+  window.nearly_all = time_of_nth(before, after, wanted);
+  window.nearly_none = time_of_nth(before, after, window.ended - wanted + 1);
   return window;
 }
 
@@ -57,8 +66,10 @@ void DiskJudge::look(const DiskWindow& window, const std::vector<DiskWindow>& ot
   std::sort(times.begin(), times.end());
   const bool all_are =
       !times.empty() && window.nearly_all < times[times.size() / 2] * others_factor;
-  const bool is_over =
-      window.nearly_all >= limits.latency && window.each >= limits.latency / load_divisor;
+  const bool is_steady =
+      window.ended >= steady_from_requests && window.nearly_none >= limits.steady;
+  limit_ = is_steady ? std::min(limits.steady, limits.latency) : limits.latency;
+  const bool is_over = window.nearly_all >= limit_ && window.each >= limits.latency / load_divisor;
   over_limits_ = is_over ? over_limits_ + 1 : 0;
   slow_ = is_over && !all_are ? slow_ + 1 : 0;
 }

@@ -91,19 +91,17 @@ struct SickCase {
     if (rate >= sick_share_least * rates.well && health.severity == "critical")
       return wrong("says critical at full speed");
     if (rate == 0 && health.severity != "critical") return wrong("overlooks a standstill");
+    const bool is_network =
+        trouble.part == Trouble::Part::link || trouble.part == Trouble::Part::network;
     for (const Finding& finding : health.findings) {
       if (finding.code == "REQUESTS-WAIT") continue;  // it names those who wait
-      if (finding.severity != "note" && !finding.nodes.empty() &&
-          !finding.nodes.contains(shape.sick) && !finding.nodes.contains(shape.down) &&
-          !is_far_end_blamed(finding))
+      if (is_network && finding.code.starts_with("DISK-")) return wrong("blames a disk for a link");
+      const auto is_named = [&](NodeId node) { return finding.nodes.contains(node); };
+      if (finding.severity != "note" && !finding.nodes.empty() && !is_named(shape.sick) &&
+          !is_named(shape.down) && !(trouble.far_end && is_named(trouble.far_end(shape))))
         return wrong("blames a healthy node");
     }
     return {};
-  }
-
-  // A cut link has two ends, and either may be set apart. Another finding names the sick one.
-  bool is_far_end_blamed(const Finding& finding) const {
-    return trouble.name.starts_with("link") && !finding.code.starts_with("DISK-ERRORS");
   }
 
   // A drive that has failed its tests needs the command that its finding names.

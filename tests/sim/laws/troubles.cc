@@ -64,22 +64,25 @@ Begin closed_port(uint16_t port, ClosedTo whom) {
   });
 }
 
-// A storage node that is not the sick one: the leader if that is wanted and can be.
-const Cluster::Node& far_end(Cluster& cluster, const Shape& shape, bool is_leader) {
-  if (is_leader && shape.leader != shape.sick) return cluster.node(shape.leader);
-  for (const Cluster::Node& node : cluster.nodes) {
-    if (node.server && node.id != shape.sick && node.id != shape.leader) return node;
+NodeId healthy_follower(const Shape& shape) {
+  for (NodeId node = 1; node <= shape.setup().storage_nodes; ++node) {
+    if (node != shape.sick && node != shape.leader) return node;
   }
   SP_UNREACHABLE();
 }
 
-Begin cut_link(bool to_leader, bool both_ways) {
-  return switched([to_leader, both_ways](Cluster& cluster, const Shape& shape, bool on) {
+NodeId healthy_leader(const Shape& shape) {
+  return shape.leader != shape.sick ? shape.leader : healthy_follower(shape);
+}
+
+Trouble cut_link(const char* name, Trouble::FarEnd far_end, bool both_ways) {
+  const Switch turn = [far_end, both_ways](Cluster& cluster, const Shape& shape, bool on) {
     const std::string& sick = cluster.node(shape.sick).ip;
-    const std::string& far = far_end(cluster, shape, to_leader).ip;
+    const std::string& far = cluster.node(far_end(shape)).ip;
     cluster.world.net().set_link(sick, far, !on);
     if (both_ways) cluster.world.net().set_link(far, sick, !on);
-  });
+  };
+  return {name, Part::link, Kind::broken, switched(turn), far_end};
 }
 
 Begin bad_interface(const io::SimInterfaceFault& fault) {
@@ -159,14 +162,16 @@ const std::vector<Trouble>& troubles() {
       {"server's port closed to the client", Part::network, Kind::broken,
        closed_port(server, ClosedTo::client)},
       {"beacon's port closed", Part::link, Kind::broken, closed_port(beacon, ClosedTo::all)},
-      {"link to the leader cut", Part::link, Kind::broken, cut_link(true, true)},
-      {"link to a follower cut", Part::link, Kind::broken, cut_link(false, true)},
-      {"link cut one way", Part::link, Kind::broken, cut_link(false, false)},
+      cut_link("link to the leader cut", healthy_leader, true),
+      cut_link("link to a follower cut", healthy_follower, true),
+      cut_link("link cut one way", healthy_follower, false),
       {"deaf network", Part::network, Kind::broken, bad_interface({.is_deaf = true})},
       {"mute network", Part::network, Kind::broken, bad_interface({.is_mute = true})},
       {"network mute for a moment", Part::network, Kind::moment, bad_interface({.is_mute = true})},
       {"slow network", Part::network, Kind::slow, bad_interface({.delay = sick_delay})},
       {"lossy network", Part::network, Kind::slow, bad_interface({.loss = 0.2})},
+      {"network loses few packets", Part::network, Kind::slow, bad_interface({.loss = 0.03})},
+      {"tiny MTU", Part::network, Kind::broken, bad_interface({.payload_bytes_max = 960})},
       {"small MTU", Part::network, Kind::broken, bad_interface({.has_small_mtu = true})},
       {"flapping network", Part::network, Kind::broken, flap_interface},
       {"dead drive", Part::drive, Kind::for_good, dead_medium(drive_path)},

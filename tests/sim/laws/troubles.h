@@ -16,11 +16,13 @@ struct Trouble {
   };
   // Makes the trouble, which ends by itself after this time.
   using Begin = std::function<void(Cluster& cluster, const Shape& shape, io::Duration time)>;
+  using FarEnd = NodeId (*)(const Shape& shape);
 
   std::string name;
   Part part;
   Kind kind;
   Begin begin;
+  FarEnd far_end = nullptr;  // of a cut link; either end may be set apart
 
   bool fits(const Shape& shape) const;
 };

@@ -92,6 +92,11 @@ TEST_CASE("a node that is down or set apart because of a link is named with that
         found.all());
     CHECK(found.count("SERVICE-DOWN") == 0);
   }
+  news = {{{2, 1, LinkFault::slow}, {2, 3, LinkFault::slow}}, {2}};
+  CHECK(look(bench).count("NETWORK-SLOW") == 0);
+  news.apart.clear();
+  CHECK(look(bench).count("warning NETWORK-SLOW packets between node 2 (node2) and nodes 1, 3") ==
+        1);
 }
 
 TEST_CASE("severe findings come first, and notes do not make the whole worse") {

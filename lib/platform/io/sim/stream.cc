@@ -212,13 +212,15 @@ bool SimNet::State::carries(uint8_t network, uint32_t from, uint32_t to) const {
 }
 
 bool SimNet::State::fits(const SimConnection& connection, const SimSegment& segment) const {
-  constexpr size_t small_mtu_payload_bytes = 1460;
-  const auto& node = connection.node;
-  return node[0] == node[1] ||
-         std::min<size_t>(segment.data.size(), connection.packet_bytes) <=
-             small_mtu_payload_bytes ||
-         (!nodes[node[0]].interfaces[connection.network].has_small_mtu &&
-          !nodes[node[1]].interfaces[connection.network].has_small_mtu);
+  constexpr uint32_t small_mtu_payload_bytes = 1460;
+  if (connection.node[0] == connection.node[1]) return true;
+  const size_t bytes = std::min<size_t>(segment.data.size(), connection.packet_bytes);
+  for (const uint32_t node : connection.node) {
+    const SimInterfaceFault& fault = nodes[node].interfaces[connection.network];
+    if (bytes > (fault.has_small_mtu ? small_mtu_payload_bytes : fault.payload_bytes_max))
+      return false;
+  }
+  return true;
 }
 
 bool SimNet::State::passes(const SimConnection& connection, int side) {

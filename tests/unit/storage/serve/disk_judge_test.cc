@@ -43,6 +43,7 @@ TEST_CASE("a window is what has ended since the one before it") {
   CHECK_EQ(found.ended, 100);
   CHECK_EQ(found.each, milliseconds(10));
   CHECK_LE(found.nearly_all, milliseconds(1));
+  CHECK_EQ(found.nearly_none, found.nearly_all);
   CHECK_EQ(window_between(after, after).ended, 0);
 }
 
@@ -56,6 +57,14 @@ TEST_CASE("a disk is slow when it was so for a while") {
     judge.look(i % 2 == 0 ? slow : window(milliseconds(1), milliseconds(1)), {}, bounds);
   }
   CHECK_FALSE(judge.is_slow());
+}
+
+TEST_CASE("a lower limit holds for a disk that is hardly ever quick") {
+  const auto time = milliseconds(100);
+  CHECK(slow_after(9, {100, time, time, time}, {}));
+  CHECK_FALSE(slow_after(9, {100, time, time, milliseconds(1)}, {}));
+  CHECK_FALSE(slow_after(9, {100, time, milliseconds(2), time}, {}));  // load
+  CHECK_FALSE(slow_after(9, {3, time, time, time}, {}));               // it sleeps in between
 }
 
 TEST_CASE("a long queue at a disk that gets much done is load, and no fault of it") {
