@@ -16,7 +16,7 @@ struct TemplateSettings {
   void fields(Schema& v) {
     v("placeTail", place_tail, as::name(NameKind::placement_group));
     v("placeHead", place_head, as::name(NameKind::placement_group));
-    v("replication", copies, as::range(1, limits::copies_max));
+    v("replication", copies, as::range(1, limits::copies_in_rooms));
     v("minCopies", min_copies, as::optional);
     v("size", size_bytes, as::size);
     limits.fields(v);
@@ -56,6 +56,8 @@ struct VolumeTemplateUpdate {
   TemplateSettings settings{};
   std::optional<std::string> rename{};
   bool propagate = false, force = false;
+  bool drop_copies = false;  // confirms a lower `replication`
+  bool dry_run = false;
   void fields(Schema& v) {
     v.path(name);
     v("rename", rename, as::name(NameKind::template_));
@@ -63,6 +65,8 @@ struct VolumeTemplateUpdate {
     settings.fields(v);
     v("propagate", propagate, as::optional);
     v("force", force, as::optional | as::skips_space_check);
+    v("dropCopies", drop_copies, as::optional);
+    v("dryRun", dry_run, as::optional);
   }
 };
 
