@@ -170,7 +170,7 @@ const std::vector<Trouble>& troubles() {
       {"network mute for a moment", Part::network, Kind::moment, bad_interface({.is_mute = true})},
       {"slow network", Part::network, Kind::slow, bad_interface({.delay = sick_delay})},
       {"lossy network", Part::network, Kind::slow, bad_interface({.loss = 0.2})},
-      {"network loses few packets", Part::network, Kind::slow, bad_interface({.loss = 0.03})},
+      {"network loses few packets", Part::network, Kind::slow, bad_interface({.loss = 0.05})},
       {"tiny MTU", Part::network, Kind::broken, bad_interface({.payload_bytes_max = 960})},
       {"small MTU", Part::network, Kind::broken, bad_interface({.has_small_mtu = true})},
       {"flapping network", Part::network, Kind::broken, flap_interface},
