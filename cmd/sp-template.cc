@@ -25,6 +25,7 @@ struct Values {
   bool propagate = false, exist_ok = false;
   cli::Confirmation confirmation;
 
+  bool places() const { return copies || !(place_all + place_tail + place_head).empty(); }
   std::string call(const char* name_of_call) const {
     return std::string(name_of_call) + "/" + api::path_part(name);
   }
@@ -56,9 +57,15 @@ api::TemplateSettings settings_of(const Values& v) {
 }
 
 int update(cli::Remote& remote, const Values& v) {
-  const bool places = !(v.place_all + v.place_tail + v.place_head).empty();
-  return v.erasure.update(remote, {v.name, settings_of(v), cli::if_given(v.rename), v.propagate,
-                                   v.erasure.force && places});
+  const api::VolumeTemplateUpdate request{.name = v.name,
+                                          .settings = settings_of(v),
+                                          .rename = cli::if_given(v.rename),
+                                          .propagate = v.propagate,
+                                          .force = v.erasure.force && v.places(),
+                                          .drop_copies = v.confirmation.yes && v.copies,
+                                          .dry_run = v.confirmation.dry_run};
+  if (!request.dry_run) return v.erasure.update(remote, request);
+  return remote.change(request, fmt::format("template {} would be updated", v.name));
 }
 
 int create(cli::Remote& remote, const Values& v) {
@@ -139,12 +146,20 @@ int main(int argc, char** argv) {
       verb("update", "Change a template. If the placement changes, the data of its volumes moves.");
   updating.text("--place-all", "GROUP", v.place_all,
                 "Placement group whose disks hold the copies.");
+  updating.number("--copies", 1, limits::copies_in_rooms, v.copies,
+                  "Number of copies of each block. The volumes stay in use while it changes.");
+  updating.flag("--yes", v.confirmation.yes, "Confirm that fewer --copies delete copies.");
+  updating.flag("--dry-run", v.confirmation.dry_run,
+                "Only check the change of the copies or the placement.");
   updating.text("--rename", "NEW", v.rename, "New name.");
   add_policy(updating, v);
   updating.flag("--propagate", v.propagate,
                 "Apply the new limits to the existing volumes of the template as well.");
-  updating.flag("--force", v.erasure.force, "Proceed even if disks would become too full.");
+  updating.flag("--force", v.erasure.force, 
+                "Proceed even if disks would become too full, or added copies would share a node.");
   updating.check([&v]() -> Status {
+    if (v.confirmation.dry_run && (!v.places() || v.erasure.any()))
+      return Error(Code::invalid, "--dry-run checks --copies and --place-*, without --erasure");
     if (!v.propagate || v.limits.any()) return {};
     return Error(Code::invalid, "--propagate is about limits: give some, as --iops");
   });

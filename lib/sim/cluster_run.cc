@@ -8,6 +8,7 @@
 #include "sim/actor/calendar.h"
 #include "sim/actor/caretakers.h"
 #include "sim/actor/coding_admin.h"
+#include "sim/actor/copies_admin.h"
 #include "sim/actor/healing_admin.h"
 #include "sim/actor/key_admin.h"
 #include "sim/actor/photographer.h"
@@ -17,6 +18,7 @@
 #include "sim/actor/split_admin.h"
 #include "sim/check/healing_check.h"
 #include "sim/check/liveness.h"
+#include "sim/check/spread_check.h"
 #include "sim/check/status_check.h"
 #include "sim/check/stripe_watch.h"
 #include "sim/check/stripes.h"
@@ -24,6 +26,7 @@
 #include "sim/drill/drill.h"
 #include "sim/fault/beyond.h"
 #include "sim/fault/cluster_faults.h"
+#include "sim/fault/damage_knobs.h"
 #include "sim/fault/last_second.h"
 #include "sim/fault/left_out.h"
 #include "sim/fault/network_faults.h"
@@ -73,6 +76,8 @@ Actors actors_of(Cluster& cluster, const Knobs& knobs, const RunOptions& options
   all.emplace_back("VolumeCare", make_unique<Caretakers>(cluster, beside(Knob::care) != 0));
   all.emplace_back("the run", make_unique<HealingAdmin>(cluster, beside(Knob::heal_s),
                                                         knobs.number(Knob::move_mib)));
+  all.emplace_back("the copies", make_unique<CopiesAdmin>(cluster, pause(Knob::copies_ms),
+                                                          !damages_copies(knobs)));
   all.emplace_back("the coding", make_unique<CodingAdmin>(cluster, coding));
   all.emplace_back(
       "a split", make_unique<SplitAdmin>(cluster, knobs.number(Knob::splits), options.faults_for));
@@ -389,6 +394,8 @@ class Run {
     cluster_.note("all is at rest");
     if (auto leak = cluster_.leaks() + targets_.leaks(); !leak.empty()) return "leak: " + leak;
     if (const auto wrong = cluster_.history.check()) return "linearizability: " + *wrong;
+    if (auto wrong = set_that_could_spread(*cluster_.newest_map()); !wrong.empty())
+      return "placement: " + wrong;
     if (auto wrong = status_at_rest(); !wrong.empty()) return wrong;
     advance([] { return false; }, noted_lazily_within);
     if (!wrong_.empty()) return wrong_;

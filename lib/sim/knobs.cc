@@ -5,6 +5,7 @@
 
 #include "platform/base/checksum.h"
 #include "platform/io/random.h"
+#include "sim/fault/damage_knobs.h"
 
 namespace sp::sim {
 
@@ -83,6 +84,7 @@ Knobs::Knobs(uint64_t seed, const Pins& pins) {
     values_[static_cast<size_t>(Knob::w_join)] = values_[static_cast<size_t>(Knob::w_leave)] = 0;
   make_room_for_coding(pins);
   make_room_for_drill(pins);
+  make_room_for_shape(pins);
 }
 
 // A drill needs four servers that start when it says so, and a majority without any one node.
@@ -120,6 +122,40 @@ void Knobs::make_room_for_coding(const Pins& pins) {
   for (const auto& [knob, least] : needs) value(knob) = std::max(value(knob), least);
   // Two places in each object, and some across its end.
   if (!pins.contains(Knob::stride) && value(Knob::stride) == 1) value(Knob::stride) = 511;
+}
+
+// A small cluster, and changes of the copies, give way to the runs that need a certain cluster.
+void Knobs::make_room_for_shape(const Pins& pins) {
+  const auto value = [this](Knob knob) -> int64_t& { return values_[static_cast<size_t>(knob)]; };
+  const auto wish = [&](Knob knob, int64_t wished) {
+    if (!pins.contains(knob)) value(knob) = wished;
+  };
+  const auto is_pinned = [&pins](Knob knob) { return pins.contains(knob); };
+  constexpr Knob rivals[] = {Knob::coding, Knob::drill, Knob::slots, Knob::beyond, Knob::rooms};
+  constexpr Knob shaping[] = {Knob::nodes, Knob::witness, Knob::copies, Knob::min_copies};
+  for (const Knob own : {Knob::small, Knob::copies_ms}) {
+    if (is_pinned(own) && value(own) != 0)
+      for (const Knob rival : rivals) wish(rival, 0);
+  }
+  if (std::ranges::any_of(rivals, value) || std::ranges::any_of(shaping, is_pinned)) {
+    wish(Knob::small, 0);
+    wish(Knob::copies_ms, 0);
+  }
+  constexpr int64_t two_servers = 2, growing = 3;
+  const int64_t shape = value(Knob::small);
+  if (shape != growing && value(Knob::copies_ms) != 0)
+    for (const Knob knob : damage_knobs) wish(knob, 0);
+  if (shape == 0) return;
+  wish(Knob::nodes, shape == two_servers ? 2 : 1);
+  wish(Knob::witness, shape == two_servers ? 1 : 0);
+  if (shape != two_servers) wish(Knob::disks, shape == growing ? value(Knob::disks) + 1 : 3);
+  wish(Knob::copies, 2);
+  wish(Knob::min_copies, 1);
+  wish(Knob::spares, shape == growing ? 2 : 0);
+  if (shape != growing) return;
+  wish(Knob::copies_ms, 1500);
+  wish(Knob::node_keys, std::min<int64_t>(value(Knob::node_keys), 1));
+  wish(Knob::w_join, 30);
 }
 
 std::string Knobs::text() const {

@@ -75,7 +75,9 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   others -= setup.witness ? 1 : 0;
   setup.disks_per_server = knobs.number(Knob::disks);
   setup.sets = knobs.number(Knob::sets);
-  setup.copies = static_cast<uint8_t>(std::min<int64_t>(knobs[Knob::copies], knobs[Knob::nodes]));
+  const int64_t fault_sets = knobs[knobs[Knob::small] % 2 == 1 ? Knob::disks : Knob::nodes];
+  setup.copies = static_cast<uint8_t>(std::min(knobs[Knob::copies], fault_sets));
+  setup.changes_copies = knobs[Knob::copies_ms] != 0;
   setup.min_copies = std::min(static_cast<uint8_t>(knobs[Knob::min_copies]), setup.copies);
   setup.management = std::min(knobs.number(Knob::management), setup.storage_nodes);
   setup.client_nodes = knobs.number(Knob::client_nodes);

@@ -65,7 +65,7 @@ uint32_t fault_sets_for_columns(const Map& map, GroupId group) {
     const auto care = map.disk_care.find(id);
     const bool leaves = care != map.disk_care.end() && care->second.drain != Drain::off;
     if (disk != map.disks.end() && disk->second.capacity_bytes > 0 && !leaves)
-      found.insert(fault_set_of(map, id));
+      found.insert(node_fault_set_of(map, id));
   }
   return static_cast<uint32_t>(found.size());
 }
@@ -87,7 +87,7 @@ std::string why_not_scheme(const Map& map, GroupId id, uint32_t data) {
                      "; bring it back to copies first ('--erasure none'), then choose " + scheme;
   if (group.copies != 3)
     return "erasure coding needs 3 copies for new data, not " + std::to_string(group.copies) +
-           "; make a template with 3 copies and move the volumes there";
+           "; change that with 'sp-template update --copies 3'";
   for (const std::string* other : {&row.place_tail, &row.place_head})
     if (!other->empty() && *other != row.place_all)
       return "erasure coding needs all copies in one placement group, not in '" + row.place_all +

@@ -7,6 +7,7 @@
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/bands.h"
+#include "cluster/map/copy_count.h"
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/first_sets.h"
 #include "cluster/map/heal_rules.h"
@@ -36,6 +37,11 @@ const std::string& placement_group_at(const Template& row, size_t place, size_t 
   return middle || own.empty() ? row.place_all : own;
 }
 
+PlacementDisk candidate_of(const Map& map, const Disk& disk) {
+  const NodeId node = are_drives_fault_sets(map) ? drive_of(map, disk.id) : disk.server.node;
+  return {disk.id, disk.capacity_bytes, node, fault_set_of(map, disk.id)};
+}
+
 std::vector<PlacementDisk> candidates(const Map& map, const std::string& placement_group,
                                       GroupId for_group = 0, bool heals = false) {
   std::vector<PlacementDisk> out;
@@ -45,8 +51,8 @@ std::vector<PlacementDisk> candidates(const Map& map, const std::string& placeme
     const auto disk = map.disks.find(id);
     const Drain drain = drain_for(map, id, for_group);
     if (disk == map.disks.end() || drain == Drain::on) continue;
-    out.push_back({id, disk->second.capacity_bytes, disk->second.server.node, fault_set_of(map, id),
-                   drain == Drain::paused || (heals && !map.disk_serves(id))});
+    out.push_back(candidate_of(map, disk->second));
+    out.back().keeps = drain == Drain::paused || (heals && !map.disk_serves(id));
   }
   return out;
 }
@@ -81,8 +87,7 @@ bool is_balanced(const Map& map, PlacementRequest& now) {
     std::erase_if(list,
                   [&](const PlacementDisk& disk) { return std::exchange(held[disk.id], 0) == 0; });
     for (const auto& [id, disk] : map.disks)
-      if (held[id] != 0)
-        list.push_back({id, disk.capacity_bytes, disk.server.node, fault_set_of(map, id)});
+      if (held[id] != 0) list.push_back(candidate_of(map, disk));
   };
   const size_t last = now.copies - 1u;
   const bool alike = is_same(now.all, now.tail) && is_same(now.all, now.head);
@@ -162,6 +167,8 @@ PlacementResult place_sets(const Map& map, GroupId id, DiskId back, bool by_weig
       is_placed_wide(map.cluster.feature_level, group.set_count, group.first_set_count != 0);
   request.displaces =
       map.cluster.feature_level >= level_of_displacing && !SP_PLANTED_BUG(map_crowds_hybrid_copies);
+  request.spreads = map.cluster.feature_level >= level_of_small_clusters;
+  request.nodes_are_drives = are_drives_fault_sets(map);
   request.anew = back;
   const auto stays = [&](DiskId disk) {
     return disk == back || drain_of(map, disk) == Drain::paused;
@@ -180,6 +187,8 @@ PlacementResult place_sets(const Map& map, GroupId id, DiskId back, bool by_weig
     request.set_count = std::bit_floor(group.set_count);
     request.current.resize(request.set_count);
   }
+  // The shares of another number of copies say nothing.
+  if (coding == nullptr && fit_to_copies(map, request)) by_weight = true;
   request.keep_shares = !by_weight && is_balanced(map, request);
   PlacementResult result =
       coding == nullptr ? place(request) : place_coded(map, *coding, request, columns_to);

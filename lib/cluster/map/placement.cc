@@ -9,6 +9,7 @@
 #include <array>
 #include <map>
 #include <numeric>
+#include <set>
 #include <utility>
 
 #include "cluster/map/held_places.h"
@@ -46,6 +47,7 @@ struct Class {
   Ranking ranked_sets;
   std::vector<Ranking> ranked_disks;  // by fault set
   std::vector<int> rank_of_set, rank_of_disk;
+  std::set<int> open_fault_sets, open_nodes;  // that take further copies; only with `spreads`
 };
 
 // How near two disks are: no conflict, same fault set, same node, same disk.
@@ -68,6 +70,7 @@ class Placer {
   void set_quotas(Class& c);
   std::vector<HeldPlace> current_places() const;
   void mark_useful(std::vector<HeldPlace>& places, const std::vector<int>& surplus) const;
+  bool stands_in_way(uint32_t set, int position, int disk) const;
   void keep(const HeldPlace& place);
   void keep_current();
   void rank(Class& c) const;
@@ -290,6 +293,10 @@ void Placer::set_quotas(Class& c) {
     c.left[c.disks[i]] = quota[i];
     c.left_of_set[candidates_[c.disks[i]].fault_set] += quota[i];
     c.has[c.disks[i]] = true;
+    const Candidate& disk = candidates_[c.disks[i]];
+    if (!request_.spreads || fault_sets_ >= copies_ || disk.keeps) continue;
+    c.open_fault_sets.insert(disk.fault_set);
+    c.open_nodes.insert(disk.node);
   }
 }
 
@@ -378,6 +385,25 @@ void Placer::mark_useful(std::vector<HeldPlace>& places, const std::vector<int>&
   }
 }
 
+// Whether the other vacancies would be too few for the fault sets or nodes that the set lacks.
+bool Placer::stands_in_way(uint32_t set, int position, int disk) const {
+  const auto takes_needed_place = [&](const std::set<int>& open, int Candidate::*domain) {
+    std::set<int> used;
+    size_t vacancies = 0, unused = open.size();
+    for (int other = 0; other < copies_; ++other) {
+      const int member = sets_[set][other];
+      if (member == none)
+        ++vacancies;
+      else if (used.insert(candidates_[member].*domain).second)
+        unused -= open.count(candidates_[member].*domain);
+    }
+    return used.contains(candidates_[disk].*domain) && unused >= vacancies;
+  };
+  const Class& c = class_of(position);
+  return !c.open_nodes.empty() && (takes_needed_place(c.open_fault_sets, &Candidate::fault_set) ||
+                                   takes_needed_place(c.open_nodes, &Candidate::node));
+}
+
 void Placer::keep(const HeldPlace& place) {
   const auto fits = [&](int position) {
     const Class& c = class_of(position);
@@ -387,7 +413,8 @@ void Placer::keep(const HeldPlace& place) {
   int position = fits(place.position) ? place.position : none;
   for (int other = 0; other < copies_ && position == none; ++other)
     if (fits(other)) position = other;
-  if (position != none) put(place.set, position, place.disk);
+  if (position != none && !stands_in_way(place.set, position, place.disk))
+    put(place.set, position, place.disk);
 }
 
 // Disks over their quota give up first the sets that a disk below its quota can enter in their
@@ -684,6 +711,8 @@ std::string Placer::warning() const {
   if (unfilled_ > 0)
     return "too few disks: " + std::to_string(unfilled_) +
            " places of copies are empty; add disks to the placement groups";
+  if (worst_level_ == 2 && request_.nodes_are_drives)
+    return "too few drives: copies of one object share a drive; add a drive or a node";
   if (worst_level_ == 2)
     return "too few nodes: copies of one object share a node; add disks of other nodes";
   if (worst_level_ == 1)

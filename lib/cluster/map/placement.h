@@ -39,6 +39,9 @@ struct PlacementRequest {
   bool wide = false;
   // A copy moves if its fault set is the only one for a copy with other candidates.
   bool displaces = false;
+  // A copy beside another one moves if the set would otherwise leave a fault set or a node unused.
+  bool spreads = false;
+  bool nodes_are_drives = false;  // of one server; only the warning differs
 };
 
 struct PlacementResult {

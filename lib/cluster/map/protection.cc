@@ -23,7 +23,7 @@ void add_protection(Protection& worst, const Map& map, const std::vector<DiskId>
   for (const DiskId disk : wanted) {
     if (!map.disks.contains(disk)) continue;
     ++placed;
-    fault_sets.insert(fault_set_of(map, disk));
+    fault_sets.insert(node_fault_set_of(map, disk));
     if (!encryption_of(map, disk).is_encrypted()) worst.is_encrypted = false;
   }
   for (const DiskId disk : present) {

@@ -38,6 +38,8 @@ void Leader::begin() {
   for (const auto& [id, node] : consensus_.state().map().nodes)
     nodes_[id].heard = id == leader_before_ ? leader_before_heard_ : host_.clock.now();
   nodes_[options_.self].heard = host_.clock.now();
+  const bool is_heir = consensus_.raft().leases_before_end_ns() > host_.clock.now().ns;
+  handed_over_by_ = is_heir ? leader_before_ : NodeId{0};
   host_.log.info("leading", {{"term", term_}});
 }
 
@@ -48,6 +50,7 @@ void Leader::end() {
   era_ = 0;
   outage_ = {};
   links_ = {};
+  healthy_since_.reset();
   nodes_.clear();
   hosts_.clear();
   lease_end_.clear();
@@ -97,6 +100,7 @@ void Leader::settled() {
 }
 
 void Leader::tick() {
+  tend_seat();
   if (!leading()) return tell_of_low_level();
   settled();
   if (!charged_) return;

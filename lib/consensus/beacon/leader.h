@@ -247,6 +247,7 @@ class Leader {
   wire::LinkNews link_news() const;
   void acquit_disks(NodeId complainer, wire::Report& report) const;
   // leader_seat.cc
+  void tend_seat();
   void delay_own_campaigns();
   void return_to_first_side();
   // leader_nodes.cc
@@ -276,7 +277,8 @@ class Leader {
   LinkState links_;
   io::Duration campaign_delay_{};             // that Raft was told last
   std::optional<io::Instant> healthy_since_;  // while the leader is outside the first side
-  io::Instant health_checked_{INT64_MIN / 2};
+  io::Instant seat_checked_{INT64_MIN / 2};
+  NodeId handed_over_by_ = 0;  // to this leadership; 0: it began with a timeout
   std::map<NodeId, NodeWatch> nodes_;
   std::map<NodeId, Service> hosts_;  // that are no nodes, whichever beacon has reported on them
   std::map<ServiceId, io::Instant> lease_end_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/command_visit.h"
+#include "cluster/map/fault_sets.h"
 #include "consensus/state/tenants.h"
 #include "consensus/state/trash.h"
 
@@ -20,7 +21,9 @@ Status apply(Draft& draft, const map::Command& command) {
                                     ": upgrade all nodes, then 'sp-node raise-level'");
   SP_CHECK(check_not_in_trash(draft, command));
   const auto apply_it = [&draft](const auto& c) { return apply_one(draft, c); };
+  const bool had_drives_as_fault_sets = map::are_drives_fault_sets(draft.map());
   SP_CHECK(map::visit(command, apply_it));
+  if (map::are_drives_fault_sets(draft.map()) != had_drives_as_fault_sets) place_all_groups(draft);
   return check_tenant_quotas(draft, command);
 }
 

@@ -2,14 +2,18 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/copy_count.h"
 #include "cluster/map/first_sets.h"
 #include "cluster/map/group_placement.h"
 #include "cluster/map/set_rules.h"
 #include "cluster/map/split_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
+#include "consensus/state/place.h"
 #include "consensus/state/tenants.h"
 #include "consensus/state/trash.h"
+#include "platform/base/planted.h"
+#include "platform/base/probe.h"
 
 namespace sp::state {
 namespace {
@@ -52,6 +56,9 @@ Status check_template(const Draft& draft, const PutTemplate& command) {
     return Error(Code::invalid, who + ": copies must be 1 to 3");
   if (row.min_copies == 0 || row.min_copies > row.copies)
     return Error(Code::invalid, who + ": the least number of copies must be 1 to copies");
+  if (is_getting_copies(row) &&
+      (row.min_copies_next < row.min_copies || row.min_copies_next > row.copies))
+    return Error(Code::invalid, who + ": the next least number of copies is out of range");
   if (row.place_all.empty())
     return Error(Code::invalid, who + ": name the placement group of its copies (placeAll)");
   for (const std::string& name : placement_groups_of(row)) {
@@ -127,6 +134,12 @@ Status update_template(Draft& draft, const PutTemplate& command) {
     return Error(Code::refused, "template '" + before + "' has " +
                                     std::to_string(old_group.set_count) +
                                     " disk sets; 'sp-template split' changes that number");
+  if (known->copies != command.row.copies &&
+      draft.map().cluster.feature_level >= level_of_copy_changes) {
+    if (const std::string why = why_not_copies(draft.map(), *known, command.row.copies);
+        !why.empty())
+      return Error(Code::refused, "the copies of template '" + before + "' cannot change: " + why);
+  }
   const bool moves = known->copies != command.row.copies ||
                      placement_groups_of(*known) != placement_groups_of(command.row);
   const bool places = moves || known->place_all != command.row.place_all ||
@@ -145,6 +158,7 @@ Status update_template(Draft& draft, const PutTemplate& command) {
                                       scheme_text(coding->data) + ": " + why +
                                       ", or bring it back to copies first ('--erasure none')");
   if (places || !may_have_balanced_columns(draft, id)) place_group(draft, id);
+  end_adding_copies(draft, {id, 0});
   if (group.min_copies == old_group.min_copies) return {};
   for (uint32_t index = 0; index < group.set_count; ++index) {
     const SetId set_id{id, static_cast<uint16_t>(index)};
@@ -157,6 +171,19 @@ Status update_template(Draft& draft, const PutTemplate& command) {
 }
 
 }  // namespace
+
+void end_adding_copies(Draft& draft, SetId changed) {
+  const std::string name = draft.find<AllocationGroup>(changed.group)->template_name;
+  const Template* const known = draft.find<Template>(name);
+  if (known == nullptr || !is_getting_copies(*known)) return;
+  if (!has_added_copies(draft.map(), *known, changed.index) &&
+      !SP_PLANTED_BUG(state_raises_min_copies_early))
+    return;
+  SP_PROBE(state_added_copies_complete);
+  Template& row = draft.edit<Template>(name);
+  row.min_copies = std::exchange(row.min_copies_next, uint8_t{0});
+  draft.edit<AllocationGroup>(changed.group).min_copies = row.min_copies;
+}
 
 Status apply_one(Draft& draft, const UpdatePlacementGroup& command) {
   const std::string who = "placement group '" + command.name + "'";

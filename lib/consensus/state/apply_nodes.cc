@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/fault_sets.h"
 #include "cluster/map/group_placement.h"
 #include "cluster/map/homes.h"
 #include "cluster/map/node_addresses.h"
@@ -237,7 +238,9 @@ Status apply_one(Draft& draft, const RaiseFeatureLevel& command) {
     ++draft.edit_cluster().trust_version;
   }
   const auto passes = [&](uint32_t level) { return now < level && command.level >= level; };
-  if (passes(level_of_moved_disks) || passes(level_of_displacing)) place_crowded_groups(draft);
+  if (passes(level_of_moved_disks) || passes(level_of_displacing) ||
+      passes(level_of_small_clusters))
+    place_crowded_groups(draft);
   if (passes(level_of_homes)) renew_capacity_warnings(draft);
   return {};
 }

@@ -282,6 +282,7 @@ Status apply_one(Draft& draft, const SetActivated& command) {
   draft.edit<DiskSet>(command.set) = event.set;
   if (const Loss* const loss = draft.find<Loss>(command.set); loss && !loss->sources.empty())
     draft.edit<Loss>(command.set).sources.clear();
+  end_adding_copies(draft, command.set);
   return {};
 }
 

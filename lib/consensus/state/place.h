@@ -24,6 +24,9 @@ void forget_idle_servers(Draft& draft);
 std::set<GroupId> groups_placed_in(const Draft& draft,
                                    const std::set<std::string>& placement_groups);
 
+// If copies were added to the set's template and all are complete, min_copies_next takes effect.
+void end_adding_copies(Draft& draft, SetId changed);
+
 // One entry of RetargetSets that names a column (map/group_placement.h).
 Status retarget_column(Draft& draft, const map::SetTarget& wanted);
 

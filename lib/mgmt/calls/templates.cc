@@ -5,6 +5,8 @@
 
 #include "api/calls/lists.h"
 #include "api/calls/templates.h"
+#include "cluster/map/copy_count.h"
+#include "cluster/map/fault_sets.h"
 #include "cluster/map/first_sets.h"
 #include "mgmt/calls/arguments.h"
 #include "mgmt/planning/erasure.h"
@@ -28,6 +30,8 @@ void put_template(Json& json, const map::Map& map, const map::Template& row) {
     json.put("size", "-");
   else
     json.put_number("size", row.size_bytes);
+  json.put_number("minCopies", row.min_copies);
+  if (map::is_getting_copies(row)) json.put_number("minCopiesNext", row.min_copies_next);
   put_erasure(json, map, row.group, nullptr);
   json.end_object();
 }
@@ -43,12 +47,16 @@ void apply_template_settings(const TemplateSettings& settings, const map::Map& m
   place("placeAll", settings.place_all, row.place_all);
   place("placeTail", settings.place_tail.value_or(""), row.place_tail);
   place("placeHead", settings.place_head.value_or(""), row.place_head);
-  if (settings.copies && settings.copies != row.copies) {
-    row.copies = static_cast<uint8_t>(*settings.copies);
-    row.min_copies = std::min<uint8_t>(row.copies, 2);
+  const auto copies = static_cast<uint8_t>(settings.copies.value_or(row.copies));
+  std::optional<uint8_t> min_copies;
+  if (const auto count = faults.number("minCopies", 1, copies))
+    min_copies = static_cast<uint8_t>(*count);
+  if (row.group != 0) {
+    row = map::with_copies(map, row, copies, min_copies);
+  } else {
+    row.copies = copies;
+    row.min_copies = min_copies.value_or(std::min<uint8_t>(copies, 2));
   }
-  if (const auto count = faults.number("minCopies", 1, row.copies))
-    row.min_copies = static_cast<uint8_t>(*count);
   row.size_bytes = settings.size_bytes.value_or(row.size_bytes);
   row.limits = settings.limits.on(row.limits);
 }
@@ -127,17 +135,60 @@ void put_status(Json& json, const Context& context, const map::Template& row,
 }
 
 bool is_placed_alike(const map::Template& a, const map::Template& b) {
-  return a.place_all == b.place_all && a.place_tail == b.place_tail && a.place_head == b.place_head;
+  return a.copies == b.copies && a.place_all == b.place_all && a.place_tail == b.place_tail &&
+         a.place_head == b.place_head;
+}
+
+Rearrangement placed_as(const map::Map& map, const map::Template& row) {
+  return placed_after(map, {row.place_all}, [&row](map::Map& then) {
+    then.templates = {{row.name, row}};
+    if (then.groups.contains(row.group)) then.groups.at(row.group).copies = row.copies;
+  });
 }
 
 SpaceCheck check_of_placing(const std::string& name, map::Template row, bool force) {
   row.name = name;
   const auto judge = [row](Forecast& forecast, const map::Map& map) -> Status {
     if (!map.templates.contains(row.name)) return {};
-    const auto edit = [&row](map::Map& then) { then.templates = {{row.name, row}}; };
-    return forecast.check(placed_after(map, {row.place_all}, edit));
+    return forecast.check(placed_as(map, row));
   };
   return {fmt::format("the data of template '{}' cannot go there", name), judge, force};
+}
+
+Status check_copies(const map::Map& map, const map::Template& before, map::Template after,
+                    const VolumeTemplateUpdate& request) {
+  const auto refusal = [&](const std::string& why) {
+    return Error(Code::refused, fmt::format("template '{}' cannot go from {} to {} copies: {}",
+                                            before.name, before.copies, after.copies, why));
+  };
+  if (const std::string why = map::why_not_copies(map, before, after.copies); !why.empty())
+    return refusal(why);
+  if (after.copies < before.copies) {
+    if (request.drop_copies || request.dry_run) return {};
+    return refusal(
+        "that deletes copies, and a damaged block may then have no intact one. Run "
+        "'sp-scrub start --wait', then confirm with --yes (API: dropCopies)");
+  }
+  after.name = before.name;
+  const auto is_spread = [&](const auto& set) {
+    return set.second.size() == after.copies && !map::is_crowded(map, set.second);
+  };
+  if (request.force || std::ranges::all_of(placed_as(map, after).sets, is_spread)) return {};
+  return refusal(fmt::format("they would not be on different {}; add such disks to its placement "
+                             "groups first, or use force",
+                             map::are_drives_fault_sets(map) ? "drives" : "nodes and fault sets"));
+}
+
+// What the caller may not expect of the changed copies.
+void note_copies(Context& context, const map::Template& before, const map::Template& after) {
+  if (after.min_copies_next > after.min_copies && after != before)
+    context.note(fmt::format("the minimum for a write rises from {} to {} copies when all {} are "
+                             "complete; 'sp-status --wait healthy' waits for that",
+                             after.min_copies, after.min_copies_next, after.copies));
+  if (after.copies < before.copies && after.copies > 1 && after.min_copies == after.copies)
+    context.note(fmt::format("writes need all {} copies, so they wait while a server is stopped; "
+                             "--min-copies {} lets them go on",
+                             after.copies, after.copies - 1));
 }
 
 Reply templates_list(Context& context) {
@@ -193,12 +244,13 @@ Reply template_update(Context& context, VolumeTemplateUpdate request, Fields& fa
   // Placement always follows the template.
   const bool alone = faults.object().members().size() == 1 && !context.careful();
   const bool limit_volumes = request.propagate && (!request.settings.limits.empty() || alone);
-  if (after.copies != before.copies)
-    faults.fault(
-        "replication of a template that has disk sets cannot change; create another template");
   SP_CO_CHECK(faults.finish());
+  if (after.copies != before.copies)
+    SP_CO_CHECK(check_copies(context.map(), before, after, request));
   if (!is_placed_alike(before, after))
     SP_AWAIT_CHECK(check_space(context, check_of_placing(before.name, after, request.force)));
+  note_copies(context, before, after);
+  if (request.dry_run) co_return context.ok();
   // A service that was replaced may still get its change agreed, after one that its successor
   // made: what that one set must not be put back.
   const map::ChangeTemplate change{before, after};

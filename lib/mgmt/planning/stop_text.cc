@@ -3,11 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "api/fields.h"
 #include "api/findings.h"
 #include "cluster/map/encryption_rules.h"
 #include "cluster/map/remote_export_rules.h"
+#include "cluster/map/shape.h"
 #include "mgmt/planning/forms.h"
 #include "mgmt/planning/views.h"
 
@@ -59,6 +61,18 @@ std::string text_of(const map::StopCheck::HangingBands& hanging) {
                                      : "; accept that with --force");
 }
 
+// With one server, no stop is unnoticed. So what matters is whether somebody would wait.
+std::vector<std::string> reasons_of_one_server(const map::Map& map) {
+  std::set<std::string> names;
+  for (const auto& [key, row] : map.attachments)
+    if (const auto volume = map.volumes.find(row.volume); volume != map.volumes.end())
+      names.insert(shown_name(map, volume->second));
+  if (names.empty()) return {};
+  return {fmt::format("the cluster has one server, so all I/O would wait; in use: {}; stop what "
+                      "uses them, or accept that with --force",
+                      some_of(std::vector(names.begin(), names.end())))};
+}
+
 }  // namespace
 
 std::vector<std::string> volumes_on(const map::Map& map, const std::vector<SetId>& sets) {
@@ -97,6 +111,8 @@ StopTexts stop_texts(const map::Map& map, const map::Node& node, const map::Stop
                 : fmt::format(": bring node {} back first", listed(check.voters_away));
     texts.reasons.push_back(std::move(text));
   }
+  if (!texts.reasons.empty() && map::only_server(map) != 0 && check.voters_away.empty())
+    texts.reasons = reasons_of_one_server(map);
   if (!texts.reasons.empty() && !check.in_maintenance.empty())
     texts.notes.push_back(
         fmt::format("node {} is in maintenance, and counted as offline; sp-node maintenance NODE "

@@ -3,11 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
 #include <cstdlib>
 #include <set>
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/shape.h"
 #include "cluster/wire/handshake.h"
 #include "mgmt/planning/cures.h"
 #include "mgmt/planning/stop_text.h"
@@ -123,26 +125,45 @@ void add_crowded_sets(const map::Map& map, Findings& findings) {
       "disk to the placement group");
 }
 
+bool has_several_drives(const map::Map& map, const map::Template& row) {
+  const auto group = map.placement_groups.find(row.place_all);
+  if (group == map.placement_groups.end()) return false;
+  std::set<std::string> drives;
+  for (const DiskId disk : group->second.disks) drives.insert(map::fault_set_of(map, disk));
+  return drives.size() > 1;
+}
+
 // Writes with one copy are as safe as its disk. Of two copies that is a choice, as else every stop
-// of a server holds up writes; of more it is what was left of an emergency.
+// of a server holds up writes; of more it is what was left of an emergency. With one or two servers,
+// SINGLE-POINT tells of that choice.
 void add_lowered_templates(const map::Map& map, Findings& findings) {
-  const bool is_one_node = std::ranges::all_of(map.disks, [&map](const auto& disk) {
-    return disk.second.server.node == map.disks.begin()->second.server.node;
-  });
+  const int servers = std::popcount(map::nodes_with_disks(map));
   for (const auto& [id, group] : map.groups) {
-    if (group.copies == 1 && !is_one_node)
+    const auto row = map.templates.find(group.template_name);
+    const bool is_known = row != map.templates.end();
+    if (group.copies == 1 && (servers > 1 || (is_known && has_several_drives(map, row->second))))
       findings.warn(FindingCode::min_copies,
                     fmt::format("template {} keeps one copy, so the loss of one node or disk stops "
                                 "its volumes",
                                 group.template_name));
+    if (is_known && row->second.min_copies_next > group.min_copies) {
+      findings.note(FindingCode::min_copies,
+                    fmt::format("template {} needs {} for a write, and {} once all its {} copies "
+                                "are complete in different fault sets",
+                                group.template_name,
+                                group.min_copies == 1 ? "one copy"
+                                                      : fmt::format("{} copies", group.min_copies),
+                                row->second.min_copies_next, group.copies));
+      continue;
+    }
     if (group.min_copies > 1 || group.copies < 2) continue;
     const std::string text = fmt::format("template {} takes writes with one copy left, of {}",
                                          group.template_name, group.copies);
-    if (group.copies == 2)
-      findings.note(FindingCode::min_copies, text);
-    else
+    if (group.copies > 2)
       findings.warn(FindingCode::min_copies, text)
           .advise(": when all copies are back, run ", cures::need_copies(group.template_name, 2));
+    else if (servers > 2)
+      findings.note(FindingCode::min_copies, text);
   }
 }
 

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "cluster/map/fault_sets.h"
 #include "cluster/map/first_sets.h"
 #include "cluster/map/group_placement.h"
 #include "cluster/map/quotas.h"
@@ -18,7 +19,6 @@ namespace {
 using Disks = std::vector<DiskId>;
 
 constexpr GroupId planned_group = 1;
-constexpr uint32_t copies = 3, min_copies = 2;
 constexpr uint64_t fill_percent_rebuilt = 90;  // of the space check, sp-placement(8)
 
 // Disks that fail together.
@@ -39,7 +39,25 @@ struct Site {
   std::vector<uint32_t> drive_of{0};  // by disk
   std::vector<Domain> drives, nodes, fault_sets;
   uint32_t voters = 0;
+  uint32_t copies = 3, min_copies = 2;  // of the template that sp-setup would create
 };
+
+// The choices of three disks that include both disks of a set.
+uint64_t triples_with_pairs(const std::vector<Disks>& pairs, uint64_t disk_count) {
+  std::map<DiskId, std::set<DiskId>> partners;
+  for (const Disks& pair : pairs) {
+    partners[pair.front()].insert(pair.back());
+    partners[pair.back()].insert(pair.front());
+  }
+  uint64_t ends = 0, forks = 0, corners = 0;
+  for (const auto& [disk, others] : partners) {
+    ends += others.size();
+    forks += others.size() * (others.size() - 1) / 2;
+    for (const DiskId one : others)
+      for (const DiskId other : partners.at(one)) corners += others.count(other);
+  }
+  return ends / 2 * (disk_count - 2) - forks + corners / 6;
+}
 
 Site::Site(const Hardware& hardware) {
   map.cluster.feature_level = map::level_of_wide_placement;
@@ -65,6 +83,7 @@ Site::Site(const Hardware& hardware) {
       drive_of.push_back(disk.drive);
       map.disks[number] = {
           .id = number, .server = server, .up = true, .capacity_bytes = disk.capacity_bytes};
+      map.disks[number].serial = std::to_string(drive);
       map.placement_groups["plan"].disks.insert(number);
       for (Domain* domain : {&drives[drive], &node, &rack}) {
         domain->disks.insert(number);
@@ -72,6 +91,9 @@ Site::Site(const Hardware& hardware) {
       }
     }
   }
+  if (nodes_without({}) > 2) return;
+  copies = 2, min_copies = 1;
+  map.cluster.feature_level = map::level_of_small_clusters;
 }
 
 uint32_t Site::fault_sets_without(const Domain& lost) const {
@@ -92,6 +114,7 @@ class SchemePlanner {
   SchemePlanner(Site& site, const Assumptions& assumptions, uint32_t data_columns)
       : site_(site), map_(site.map), assumptions_(assumptions) {
     plan_.data_columns = data_columns;
+    plan_.copies = site.copies;
   }
 
   SchemePlan run() {
@@ -114,21 +137,22 @@ class SchemePlanner {
 
  private:
   bool is_coded() const { return plan_.data_columns != 0; }
-  uint32_t width() const { return is_coded() ? plan_.data_columns + map::parity_columns : copies; }
+  uint32_t width() const { return is_coded() ? plan_.data_columns + map::parity_columns : site_.copies; }
   // Each disk of each of these lists holds as much as one set has data.
   const std::vector<Disks>& holders(const map::PlacementResult& placed) const {
     return is_coded() ? placed.columns : placed.sets;
   }
 
   void place() {
-    plan_.set_count = assumptions_.set_count.value_or(set_count_for(map_.disks.size()));
+    plan_.set_count = assumptions_.set_count.value_or(set_count_for(map_.disks.size(), site_.copies));
     const uint32_t first =
-        map::first_set_count_for(map_.disks.size(), copies, map::level_of_splits);
+        map::first_set_count_for(map_.disks.size(), site_.copies, map::level_of_splits);
     if (is_coded()) plan_.set_count = std::min(plan_.set_count, map::coded_sets_max);
     map_.sets.clear(), map_.bands.clear(), map_.codings.clear();
     map_.groups[planned_group] = {.id = planned_group,
                                   .template_name = "plan",
                                   .set_count = plan_.set_count,
+                                  .copies = static_cast<uint8_t>(site_.copies),
                                   .first_set_count = plan_.set_count > first ? first : 0};
     settle();
     if (!is_coded()) return;
@@ -185,11 +209,11 @@ class SchemePlanner {
       }
       return most;
     };
-    const uint32_t copies_left = copies - most_together(placed_.sets);
+    const uint32_t copies_left = site_.copies - most_together(placed_.sets);
     if (copies_left == 0 || most_together(placed_.columns) > map::parity_columns)
       return Service::data_loss;
     if (!quorum) return Service::no_quorum;
-    return copies_left < min_copies ? Service::read_only : Service::read_write;
+    return copies_left < site_.min_copies ? Service::read_only : Service::read_write;
   }
 
   Outcome outcome_of(const std::vector<Domain>& domains) {
@@ -204,7 +228,7 @@ class SchemePlanner {
     for (const Domain& lost : domains) {
       if (lost.disks.empty()) continue;
       if (site_.fault_sets_without(lost) < needed || site_.nodes_without(lost) < nodes_needed ||
-          map_.disks.size() - lost.disks.size() < width())
+          map_.disks.size() - lost.disks.size() < width() || site_.drives.size() <= width())
         return {outcome.service, Rebuild::too_few_fault_sets};
       if (largest == nullptr) largest = scarcest = &lost;
       if (lost.capacity_bytes > largest->capacity_bytes) largest = &lost;
@@ -282,6 +306,7 @@ class SchemePlanner {
     plan_.fatal_triples =
         static_cast<uint64_t>(std::unique(fatal.begin(), fatal.end()) - fatal.begin());
     const uint64_t count = map_.disks.size();
+    if (site_.copies == 2) plan_.fatal_triples = triples_with_pairs(placed_.sets, count);
     plan_.triples = count * (count - 1) * (count - 2) / 6;
   }
 
@@ -294,16 +319,16 @@ class SchemePlanner {
 
 }  // namespace
 
-uint32_t set_count_for(size_t disk_count) {
+uint32_t set_count_for(size_t disk_count, uint32_t copies) {
   return std::max(map::first_set_count_for(disk_count, copies, map::level_of_splits),
                   map::sets_for_disks(disk_count, copies));
 }
 
 Result<std::vector<SchemePlan>> plan_capacity(const Hardware& hardware,
                                               const Assumptions& assumptions) {
-  if (hardware.disk_count() < copies)
+  if (hardware.disk_count() < 2)
     return Error(Code::invalid,
-                 fmt::format("three copies need at least 3 disks, not {}; add drives",
+                 fmt::format("two copies need at least 2 disks, not {}; add drives",
                              hardware.disk_count()));
   Site site(hardware);
   std::vector<SchemePlan> plans;

@@ -32,7 +32,8 @@ struct Outcome {
 };
 
 struct SchemePlan {
-  uint32_t data_columns = 0;  // 0: three copies
+  uint32_t data_columns = 0;  // 0: copies
+  uint32_t copies = 3;        // 2 on one or two servers
   std::string why_not;        // the scheme is impossible; all below is 0 then
   std::string warning;        // of placement
   uint32_t set_count = 0;
@@ -43,9 +44,9 @@ struct SchemePlan {
 };
 
 // What a template has on so many disks when its sets have been split.
-uint32_t set_count_for(size_t disk_count);
+uint32_t set_count_for(size_t disk_count, uint32_t copies = 3);
 
-// For three copies, 2+2, 4+2 and 8+2. Code::invalid with fewer than three disks.
+// For copies, 2+2, 4+2 and 8+2. Code::invalid with fewer than two disks.
 Result<std::vector<SchemePlan>> plan_capacity(const Hardware& hardware,
                                               const Assumptions& assumptions);
 

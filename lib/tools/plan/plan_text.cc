@@ -21,7 +21,7 @@ std::array<Failure, 3> failures() {
 }
 
 std::string name_of(const SchemePlan& plan) {
-  return plan.data_columns == 0 ? "3 copies" : map::scheme_text(plan.data_columns);
+  return plan.data_columns == 0 ? fmt::format("{} copies", plan.copies) : map::scheme_text(plan.data_columns);
 }
 
 std::string word_for(Service service) {
@@ -40,6 +40,7 @@ std::string time_text(uint64_t seconds) {
 }
 
 std::string chance_text(const SchemePlan& plan) {
+  if (plan.triples == 0) return "-";
   if (plan.fatal_triples * 100 >= plan.triples)
     return fmt::format("{:.1f} %", 100.0 * static_cast<double>(plan.fatal_triples) /
                                        static_cast<double>(plan.triples));
