@@ -14,6 +14,13 @@ figure() { jq -r --arg scheme "$1" ".[] | select(.scheme == \$scheme) | $2" <<<"
   assert_equal "$(figure 2+2 .possible)" false
 }
 
+@test "two servers keep two copies, and go on without one of them if they have a witness" {
+  run sp-plan hardware --nodes 2 --drives 1TB --json
+  assert_equal "$(figure '2 copies' .nodeLoss)" no-quorum
+  run sp-plan hardware --nodes 2 --drives 1TB --witness --json
+  assert_equal "$(figure '2 copies' .nodeLoss)" read-write
+}
+
 @test "the table has the schemes side by side, and says why one is impossible" {
   run sp-plan hardware --nodes 14 --drives 2x3.84TB --racks 7 --data 1PB
   assert_success
@@ -61,7 +68,7 @@ nodeMemoryLeast nodeMemoryMost nodeJournalBytes"
 --nodes 64 --drives 1TB|--nodes
 --nodes 63 --drives 66x1TB|at most 4095 disks
 --nodes 63 --drives 33x15.36TB|each of these drives becomes 2
---nodes 2 --drives 1TB|at least 3 disks
+--nodes 1 --drives 1TB|at least 2 disks
 --nodes 3 --drives 1TB --racks 4|1 to 3 racks
 --nodes 3 --drives 1TB --disk-sets 100|not a power of two
 --nodes 3 --drives 1TB --network-speed 25G|is not a speed

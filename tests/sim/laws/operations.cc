@@ -269,6 +269,21 @@ std::vector<Operation> operations_that_move() {
   };
 }
 
+std::vector<Operation> operations_on_copies() {
+  const std::string update = "VolumeTemplateUpdate/work";
+  return {
+      {"fewer copies",
+       posts(update, R"({"replication":2,"minCopies":1,"dropCopies":true})"),
+       [](Picture& p) { p.copies = 2, p.min_copies = 1; },
+       {"attach"}},
+      {.name = "more copies",
+       .start = posts(update, R"({"replication":3})"),
+       .effect = [](Picture& p) { p.copies = 3, p.min_copies = 2; },
+       .after = {"fewer copies"},
+       .is_only_first = true},
+  };
+}
+
 std::vector<Operation> operations_of_holders() {
   constexpr map::Rights writes = map::Rights::read_write, reads = map::Rights::read_only;
   return {
@@ -318,7 +333,7 @@ const std::vector<Operation>& operations() {
   static const std::vector<Operation> all = [] {
     std::vector<Operation> rows;
     for (const auto& part : {operations_on_rows(), operations_on_snapshots(),
-                             operations_that_move(), operations_of_holders()})
+                             operations_that_move(), operations_on_copies(), operations_of_holders()})
       rows.insert(rows.end(), part.begin(), part.end());
     return rows;
   }();

@@ -30,7 +30,7 @@ struct Operation {
   // The moment at which it is held. Null: the cluster has agreed on its first change.
   std::function<bool(const map::Map&)> is_halfway{};
   bool takes_holders_first = false;  // and then deletes, so another operation fits in between
-  bool is_only_first = false;        // it differs from another row only in that moment
+  bool is_only_first = false;        // as the second, it would repeat another row or do nothing
 };
 
 const std::vector<Operation>& operations();

@@ -4,13 +4,15 @@
 
 #include <algorithm>
 
+#include "cluster/map/shape.h"
+
 namespace sp::sim::laws {
 
 namespace {
 
 constexpr uint32_t elections_max = 40;
 
-Status elect(Case& one, NodeId wanted) {
+Status elect_by_chance(Case& one, NodeId wanted) {
   Cluster& cluster = one.cluster;
   for (uint32_t round = 0; round < elections_max; ++round) {
     SP_CHECK(one.await(
@@ -24,6 +26,20 @@ Status elect(Case& one, NodeId wanted) {
   return broken(fmt::format("node {} never leads", wanted));
 }
 
+// A witness campaigns last, so chance does not elect it.
+Status elect(Case& one, NodeId wanted) {
+  Cluster& cluster = one.cluster;
+  if (!map::is_witness(*cluster.newest_map(), wanted)) return elect_by_chance(one, wanted);
+  SP_CHECK(elect_by_chance(one, 1));
+  SP_CHECK(leave_newest_entry_to_witness(one));
+  SP_CHECK(one.await(
+      "the witness does not lead", [&] { return cluster.leader() == &cluster.node(wanted); },
+      std::chrono::seconds(5)));
+  cluster.world.net().heal();
+  cluster.start_beacon(cluster.node(1));
+  return one.wait(std::chrono::seconds(2));
+}
+
 void put_client_on_node_1(ClusterSetup& setup) { setup.clients_on_storage = true; }
 
 std::function<void(ClusterSetup&)> servers(uint32_t count) {
@@ -33,6 +49,15 @@ std::function<void(ClusterSetup&)> servers(uint32_t count) {
 void two_servers_and_witness(ClusterSetup& setup) {
   servers(2)(setup);
   setup.witness = true;
+  setup.copies = 2;
+  setup.min_copies = 1;
+}
+
+// The node of the client has the second management service.
+void one_server(ClusterSetup& setup) {
+  setup.storage_nodes = 1;
+  setup.management = 2;
+  setup.disks_per_server = 3;
   setup.copies = 2;
   setup.min_copies = 1;
 }
@@ -98,8 +123,23 @@ const std::vector<Shape>& shapes() {
        .change = [](ClusterSetup& setup) { setup.copies = setup.min_copies = 1; }},
       {.name = "one server down", .leader = 1, .down = 2},
       {.name = "two servers", .sick = 2, .leader = 3, .change = two_servers_and_witness},
+      {.name = "one server", .sick = 1, .leader = 1, .change = one_server},
   };
   return all;
+}
+
+Status leave_newest_entry_to_witness(Case& one) {
+  Cluster& cluster = one.cluster;
+  for (const Cluster::Node& node : cluster.nodes) {
+    if (node.server && node.id != 1) cluster.world.net().set_link(cluster.node(1).ip, node.ip, false);
+  }
+  const uint64_t index = cluster.newest_map()->index;
+  cluster.management.ask(0, Management::post("PlacementGroupUpdate/spare", "{}"),
+                         std::chrono::seconds(1), [](const Management::Answer&) {});
+  if (!one.advance()([&] { return cluster.newest_map()->index > index; }, std::chrono::seconds(5)))
+    return broken("the leader and the witness agree on nothing");
+  cluster.end_beacon(cluster.node(1), Cluster::Death::silent);
+  return {};
 }
 
 ClusterSetup Shape::setup() const {

@@ -18,9 +18,13 @@ struct Shape {
   // Brings a started case into this shape, and returns its health.
   Result<Health> form(Case& one) const;
   bool has_client_on_sick_node() const { return sick == 1 && setup().clients_on_storage; }
+  // Its fault sets are its drives. So it is these that it can lose, and that the troubles hit.
+  bool is_one_server() const { return setup().storage_nodes == 1; }
 };
 
 const std::vector<Shape>& shapes();
+// Leaves only the witness with the newest entry, and ends the beacon of node 1, which has to lead.
+Status leave_newest_entry_to_witness(Case& one);
 
 // What `now` warns of, and `before` did not; empty if there is nothing.
 std::string new_warnings(const Health& before, const Health& now);

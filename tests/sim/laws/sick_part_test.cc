@@ -29,7 +29,9 @@ Status measure_rates(Case& one, const Shape& shape, Rates& rates) {
   SP_CHECK(shape.form(one));
   SP_TRY(rates.well, one.rate(std::chrono::seconds(10)));
   Cluster::Node& node = one.cluster.node(shape.sick);
-  if (shape.has_client_on_sick_node())
+  if (shape.is_one_server())
+    one.cluster.world.disks().set_dead(node.server->paths.front(), true);
+  else if (shape.has_client_on_sick_node())
     one.cluster.end_server(node, Cluster::Death::silent);
   else
     one.cluster.end_node(node, Cluster::Death::silent);
@@ -71,7 +73,8 @@ struct SickCase {
   // A status that is ok claims that the volume survives the loss of another node.
   Status check_claim() const {
     SP_TRY(const Health health, one.health_at(shape.sick == 1 ? 2 : 1));
-    if (!health.is_ok() || !rates.survives() || trouble.kind == Trouble::Kind::moment)
+    if (!health.is_ok() || !rates.survives() || trouble.kind == Trouble::Kind::moment ||
+        shape.is_one_server())
       return one.wait(sick_after_measuring);
     Cluster::Node& other = one.cluster.node(shape.sick == 2 ? 1 : 2);
     one.cluster.end_node(other, Cluster::Death::silent);

@@ -40,9 +40,9 @@ std::string Picture::text() const {
   std::multiset<std::string> rows{stage_row_text(old)};
   for (const Row& row : others) rows.insert(stage_row_text(row));
   const bool is_gone = volume.place == Place::gone;
-  return fmt::format("{} iops {}, tenant '{}', writer '{}', reader '{}'; {}",
+  return fmt::format("{} iops {}, tenant '{}', writer '{}', reader '{}'; {} of {} copies; {}",
                      stage_row_text(volume), is_gone ? 0 : iops, is_gone ? "" : tenant, writer,
-                     reader, fmt::join(rows, ""));
+                     reader, min_copies, copies, fmt::join(rows, ""));
 }
 
 ClusterSetup Stage::setup() {
@@ -145,6 +145,9 @@ Result<Picture> Stage::take_picture() {
   SP_CHECK(one.await_ok(stage_patience));
   Picture picture{.others = {}};
   picture.volume.place = picture.old.place = Picture::Place::gone;
+  SP_TRY(const api::Value work, one.get("VolumeTemplateDescribe/work"));
+  picture.copies = work["replication"].integer_or_zero();
+  picture.min_copies = work["minCopies"].integer_or_zero();
   for (Holder& some : holders_) {
     if (!some.holds()) continue;
     (some.rights == map::Rights::read_write ? picture.writer : picture.reader) += some.name;

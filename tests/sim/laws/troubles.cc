@@ -187,6 +187,7 @@ const std::vector<Trouble>& troubles() {
 
 bool Trouble::fits(const Shape& shape) const {
   if (part == Part::journal) return shape.setup().journal_bytes != 0;
+  if (shape.is_one_server()) return part == Part::drive;
   // The client would be sick itself.
   return part != Part::network || !shape.has_client_on_sick_node();
 }

@@ -100,7 +100,11 @@ Status survives_loss_of(Case& one, const Shape& shape, NodeId lost) {
   SP_TRY(const Health before, shape.form(one));
   if (!before.is_ok()) return {};
   Cluster::Node& node = one.cluster.node(lost);
-  if (node.clients.empty())
+  if (shape.is_one_server() && before.find("SINGLE-POINT") == nullptr)
+    return broken("no note says that all depends on this server");
+  if (shape.is_one_server())
+    one.cluster.world.disks().set_dead(node.server->paths.back(), true);
+  else if (node.clients.empty())
     one.cluster.end_node(node, Cluster::Death::silent);
   else
     one.cluster.end_server(node, Cluster::Death::silent);

@@ -49,7 +49,24 @@ TEST_CASE("three disks hold one disk of data, and nothing can be rebuilt") {
   CHECK(plans[0].triples == 1);
   CHECK(plans[1].why_not == "needs disks in 4 fault sets, not 3");
   CHECK(plans[3].why_not == "needs disks in 10 fault sets, not 3");
-  CHECK(!plan_capacity(equal_nodes(2, 1), {}).ok());
+  CHECK(!plan_capacity(equal_nodes(1, 1), {}).ok());
+}
+
+TEST_CASE("one server keeps two copies on different drives") {
+  Hardware hardware = equal_nodes(1, 4);
+  const SchemePlan plan = planned(hardware)[0];
+  CHECK((plan.copies == 2 && plan.warning.empty()));
+  CHECK(plan.disk.service == Service::read_write);
+  CHECK(plan.node.service == Service::data_loss);
+  CHECK(plan.fatal_triples == 4);
+  for (Hardware::Disk& disk : hardware.nodes[0].disks) disk.drive /= 2;
+  CHECK(planned(hardware)[0].disk.service == Service::read_write);
+  CHECK(planned(hardware)[0].disk.rebuild == Rebuild::too_few_fault_sets);
+}
+
+TEST_CASE("of two servers, any three disks lose data unless they are in one server") {
+  const SchemePlan plan = planned(equal_nodes(2, 3))[0];
+  CHECK((plan.triples == 20 && plan.fatal_triples == 18));
 }
 
 TEST_CASE("four nodes rebuild one if the data fits on three") {
