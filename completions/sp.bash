@@ -141,8 +141,8 @@ _sp_options() { # command, verb: its options, one a line
     "sp-placement rename") printf '%s\n' --help ;;
     "sp-placement delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-plan ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
-    "sp-plan hardware") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --hard-disks --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' ;;
-    "sp-plan cluster") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --hard-disks --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' ;;
+    "sp-plan hardware") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --hard-disks --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' --witness ;;
+    "sp-plan cluster") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --hard-disks --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' --witness ;;
     "sp-replicate ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-replicate key") printf '%s\n' --help '--host-key=PATH' ;;
     "sp-replicate site") printf '%s\n' --dry-run --help --yes ;;
@@ -255,7 +255,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-template status") printf '%s\n' --help ;;
     "sp-template show") printf '%s\n' --help ;;
     "sp-template create") printf '%s\n' '--bandwidth=SIZE' '--copies=N' '--disk-sets=N' '--erasure-after=DURATION' '--erasure-rate=SIZE' '--erasure=2+2|4+2|8+2|none' --exist-ok '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--min-copies=N' '--place-all=GROUP' '--place-head=GROUP' '--place-tail=GROUP' '--size=SIZE' ;;
-    "sp-template update") printf '%s\n' '--bandwidth=SIZE' '--erasure-after=DURATION' '--erasure-rate=SIZE' '--erasure=2+2|4+2|8+2|none' --force '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--min-copies=N' '--place-all=GROUP' '--place-head=GROUP' '--place-tail=GROUP' --propagate '--rename=NEW' '--size=SIZE' ;;
+    "sp-template update") printf '%s\n' '--bandwidth=SIZE' '--copies=N' --dry-run '--erasure-after=DURATION' '--erasure-rate=SIZE' '--erasure=2+2|4+2|8+2|none' --force '--guaranteed-iops=N' --help '--iops=N' '--limits=total|per-gib' '--min-copies=N' '--place-all=GROUP' '--place-head=GROUP' '--place-tail=GROUP' --propagate '--rename=NEW' '--size=SIZE' --yes ;;
     "sp-template sets") printf '%s\n' --help ;;
     "sp-template split") printf '%s\n' --help ;;
     "sp-template delete") printf '%s\n' --dry-run --help --yes ;;

@@ -131,6 +131,18 @@ TEST_CASE_FIXTURE(BillBench, "a volume that moves keeps its bytes, also where th
   CHECK_EQ(Holdings(member.row, stored->usage).of(id).coded, 16 * mib);
 }
 
+TEST_CASE_FIXTURE(RoomBench, "more copies are refused where the disks would fill") {
+  agree(map::RaiseFeatureLevel{12});
+  post("VolumeTemplateUpdate/t", R"({"replication":2,"dropCopies":true})");
+  complete_recoveries();
+  activate_sets();
+  fill("big", "t", 2200);  // three copies fill 82 % of each disk
+  post("VolumeTemplateUpdate/t", R"({"replication":3,"dryRun":true})");
+  fill("more", "t", 300);
+  CHECK(is_too_full("VolumeTemplateUpdate/t", R"({"replication":3})"));
+  post("VolumeTemplateUpdate/t", R"({"replication":3,"force":true})");
+}
+
 TEST_CASE_FIXTURE(RoomBench, "every way to take disks away is refused where the rest would fill") {
   fill("big", "t", 2200);  // 82 % of each disk; of seven it would be 94 %
   CHECK(is_too_full("PlacementGroupUpdate/ssd", R"({"rmDisks":[41]})"));

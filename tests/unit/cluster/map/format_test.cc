@@ -266,6 +266,14 @@ TEST_CASE("the fields of level 12 keep their bytes") {
   CHECK_EQ(decoded->tokens.begin()->second.computer, 3);
 }
 
+TEST_CASE("a template that is getting copies needs level 12, and keeps its bytes") {
+  const ChangeTemplate change{{.name = "t"}, {.name = "t", .min_copies = 1, .min_copies_next = 2}};
+  CHECK_EQ(feature_level_of(change), 12);
+  const auto bytes = encode(Command(change));
+  CHECK_EQ(crc64(bytes), 0x0);
+  CHECK(decode(bytes)->get_if<ChangeTemplate>()->row == change.row);
+}
+
 TEST_CASE("a loss of coded data keeps its bytes") {
   Map map = full_map();
   map.cluster.feature_level = 9;

@@ -273,7 +273,7 @@ TEST_CASE("coding: what cannot be coded is refused with what to do") {
   apart.row.place_tail = "fast";
   cluster.done(UpdatePlacementGroup{"fast", {}, {10, 20, 30}, {}});
   for (const PutTemplate& put : {two, apart, put_template("few", 1)}) cluster.done(put);
-  cluster.refused(SetCoding{2, 2}, "make a template with 3 copies");
+  cluster.refused(SetCoding{2, 2}, "update --copies 3");
   cluster.refused(SetCoding{3, 2}, "not in 'ssd' and 'fast'");
   cluster.refused(SetCoding{4, 2}, "needs 2 to 16384 disk sets, not 1");
   World(4).refused(SetCoding{coded, 2}, Code::refused, "sp-node raise-level");
