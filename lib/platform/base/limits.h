@@ -24,7 +24,8 @@ constexpr uint32_t disks_max = 4096;  // disk ids 0..4095 (0 is not used)
 constexpr uint32_t networks_max = 4;  // of one node
 constexpr uint32_t servers_per_node_max = 12;
 constexpr uint32_t services_max = 4096;
-constexpr uint32_t copies_max = 3;
+constexpr uint32_t copies_max = 3;       // that one placement spreads, and that codings replace
+constexpr uint32_t copies_in_rooms = 4;  // of a set that spans two rooms, and the most of any set
 constexpr uint32_t sets_per_group_max = 1u << 15;
 constexpr uint32_t allocation_groups_max = 1u << 12;
 constexpr uint32_t volumes_max = 1u << 20;  // and snapshots
@@ -177,6 +178,8 @@ static_assert(lease_length.count() * (1 + clock_drift_max) <
 
 // From this fill of a disk on, sp-status warns and the trash is emptied early.
 constexpr uint64_t fill_percent_warning = 85;
+// No operation that moves or adds data is planned beyond this fill (mgmt/planning/forecast.h).
+constexpr uint64_t fill_percent_planned = 90;
 // Incoming work stops here, or before it would empty the trash (serve/marks.h).
 constexpr uint64_t fill_percent_incoming = 93;
 constexpr uint64_t fill_percent_beside_trash = fill_percent_warning - 1;
