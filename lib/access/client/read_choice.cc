@@ -44,9 +44,12 @@ void ReadChoice::end_local(const Window& window) {
     return;
   }
   const io::Duration service = local_cost_ * window.reads / window.depth;
-  if (remote_windows_ == 0 && windows_ < windows_per_trial &&
-      service < std::max(slow_service, 4 * excused_))
+  const bool is_due = windows_ == windows_per_trial;
+  if (remote_windows_ == 0 && (!is_due || are_primaries_far_) &&
+      service < std::max(slow_service, 4 * excused_)) {
+    if (is_due) excused_ = std::min(excused_, service);
     return;
+  }
   excused_ = service;
   is_local_ = false;
 }

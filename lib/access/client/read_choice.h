@@ -1,9 +1,11 @@
-// ReadChoice: whether reads go to the copies on one disk of the own node, or to their primaries.
+// ReadChoice: whether reads go to the copies on one disk of the own node or room, or to their
+// primaries.
 //
 // The own disk is better unless it is slow, or unless this host alone keeps it or its server busy.
 // Latency alone does not tell, because it grows with the reader's own queue. So reads are measured
 // in *windows*, and now and then one window goes the other way. That is a *trial*. Trials take less
 // than 1 % of the reads, and there are none while the own disk answers faster than a network could.
+// Primaries in the other room get a trial only when the own disk has become slow.
 // A disk that has recovered is left out for at most as long as it was slow. A value.
 #pragma once
 #include <cstdint>
@@ -15,6 +17,8 @@ namespace sp::client {
 class ReadChoice {
  public:
   static constexpr io::Duration patience_min = std::chrono::milliseconds(50);
+
+  explicit ReadChoice(bool are_primaries_far = false) : are_primaries_far_(are_primaries_far) {}
 
   bool is_local() const { return is_local_; }
   // After this time without an answer of the own disk, the primary is asked too.
@@ -42,6 +46,7 @@ class ReadChoice {
   void end_local(const Window& window);
   void end_remote(const Window& window, io::Instant now);
 
+  bool are_primaries_far_;
   bool is_local_ = true;
   uint32_t overdue_ = 0;
   Window window_;

@@ -89,9 +89,9 @@ std::optional<uint32_t> Servers::load_of(const map::Service& server) {
   return static_cast<uint32_t>(link.slots.size() - link.free_slots.size());
 }
 
-const std::shared_ptr<ReadChoice>& Servers::read_choice(DiskId disk) {
-  auto& choice = read_choices_[disk];
-  if (!choice) choice = std::make_shared<ReadChoice>();
+const std::shared_ptr<ReadChoice>& Servers::read_choice(DiskId disk, bool are_primaries_far) {
+  auto& choice = read_choices_[{disk, are_primaries_far}];
+  if (!choice) choice = std::make_shared<ReadChoice>(are_primaries_far);
   return choice;
 }
 

@@ -62,7 +62,7 @@ class Servers {
   // The requests that are open at the server. None: a further one would not leave at once, or would
   // take a detour. Starts to connect if there is no connection.
   std::optional<uint32_t> load_of(const map::Service& server);
-  const std::shared_ptr<ReadChoice>& read_choice(DiskId disk);
+  const std::shared_ptr<ReadChoice>& read_choice(DiskId disk, bool are_primaries_far);
   size_t open_requests() const;  // sent or waiting
   // Takes the addresses of the nodes from the map. map_changed does this too.
   void follow_addresses(const map::Map& map);
@@ -173,7 +173,7 @@ class Servers {
   Meters meters_{host_.clock, networks_.get()};
   Link* replying_ = nullptr;  // the link of the newest reply
   std::map<ServiceId, std::unique_ptr<Link>> links_;
-  std::map<DiskId, std::shared_ptr<ReadChoice>> read_choices_;
+  std::map<std::pair<DiskId, bool>, std::shared_ptr<ReadChoice>> read_choices_;
   uint64_t detour_last_ = 0;                                                 // number given to one
   io::Instant small_until_{INT64_MIN / 2}, any_small_until_{INT64_MIN / 2};  // here; or at a server
   io::Timer tick_timer_;

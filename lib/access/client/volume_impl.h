@@ -185,6 +185,7 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
   HeldGrant* grant_at(SetId set, uint32_t epoch);  // null: that epoch is over
   // volume_local.cc
   bool is_own(ServiceId server) const { return server.node == servers_->self().service.node; }
+  bool is_far(ServiceId server) const;  // this client is in a room, and the server is not in it
   DiskId local_copy(const map::DiskSet& row) const;
   bool send_local(Piece& piece, const Route& to);  // false: the read goes to the primary
   void ask_for_permits(const Route& to);

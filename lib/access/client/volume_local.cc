@@ -1,6 +1,8 @@
-// Reads from the copy on the own node (storage/serve/copy_reads.h). Only the first try of a read
-// goes there. Of the copy's answers, only verified data counts. All else is for the primary to say.
+// Reads from the copy on the own node, or else in the own room (storage/serve/copy_reads.h). Only
+// the first try of a read goes there. Of the copy's answers, only verified data counts. All else is
+// for the primary to say.
 #include "access/client/volume_impl.h"
+#include "cluster/map/rooms.h"
 #include "cluster/wire/copy_read_messages.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -15,13 +17,20 @@ DiskId VolumeImpl::local_copy(const map::DiskSet& row) const {
   const auto& disks = member_->map().disks;
   const auto primary = disks.find(row.acting.front());
   if (primary == disks.end() || is_own(primary->second.server)) return 0;
+  const bool is_primary_far = is_far(primary->second.server);
+  DiskId in_room = 0;
   for (const DiskId id : std::span(row.acting).subspan(1)) {
     const auto copy = disks.find(id);
-    if (copy != disks.end() && is_own(copy->second.server) &&
-        (copy->second.solid_state || !primary->second.solid_state))
-      return id;
+    if (copy == disks.end() || (!copy->second.solid_state && primary->second.solid_state)) continue;
+    if (is_own(copy->second.server)) return id;
+    if (is_primary_far && in_room == 0 && !is_far(copy->second.server)) in_room = id;
   }
-  return 0;
+  return SP_PLANTED_BUG(client_reads_in_other_room) ? DiskId{0} : in_room;
+}
+
+bool VolumeImpl::is_far(ServiceId server) const {
+  const std::string_view own = map::room_of_node(member_->map(), servers_->self().service.node);
+  return !own.empty() && map::room_of_node(member_->map(), server.node) != own;
 }
 
 bool VolumeImpl::send_local(Piece& piece, const Route& to) {
@@ -37,7 +46,7 @@ bool VolumeImpl::send_local(Piece& piece, const Route& to) {
   }
   const map::Service* const server = map.server_of(permit->disk);
   const auto load = server == nullptr ? std::nullopt : servers_->load_of(*server);
-  const std::shared_ptr<ReadChoice>& choice = servers_->read_choice(permit->disk);
+  const std::shared_ptr<ReadChoice>& choice = servers_->read_choice(permit->disk, is_far(to.server->id));
   if (!load || (choice->is_local() && choice->is_stalled())) return false;
   piece.local = {choice, {choice->is_local(), piece.block_count, *load + 1, host_.clock.recent()}};
   if (!choice->is_local()) return false;

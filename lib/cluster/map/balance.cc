@@ -7,6 +7,7 @@
 #include "cluster/map/band_rules.h"
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/group_placement.h"
+#include "cluster/map/rooms.h"
 #include "platform/base/planted.h"
 
 namespace sp::map {
@@ -263,7 +264,9 @@ class Balancer {
   bool fits(const DiskSet& set, size_t place, DiskId to, const Disk& disk, uint64_t bytes) const {
     const uint64_t room = disk.capacity / 100 * request_.fill_percent_max;
     if (disk.most + bytes > room || contains(set.target, to)) return false;
-    if (!may_hold(map_, map_.groups.at(set.id.group), place, to)) return false;
+    const AllocationGroup& group = map_.groups.at(set.id.group);
+    if (!may_hold(map_, group, place, to) || !keeps_room(map_, group, set.target[place], to))
+      return false;
     if (SP_PLANTED_BUG(balance_ignores_fault_sets)) return true;
     for (size_t other = 0; other < set.target.size(); ++other) {
       if (other == place) continue;

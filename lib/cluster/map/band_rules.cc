@@ -5,6 +5,7 @@
 #include <set>
 
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/rooms.h"
 
 namespace sp::map {
 
@@ -85,6 +86,7 @@ std::string why_not_scheme(const Map& map, GroupId id, uint32_t data) {
                      " is still being brought back to copies; wait until that is over"
                : "it is coded as " + scheme_text(coding->data) +
                      "; bring it back to copies first ('--erasure none'), then choose " + scheme;
+  if (spans_rooms(group.copies)) return "erasure coding does not work across two rooms";
   if (group.copies != 3)
     return "erasure coding needs 3 copies for new data, not " + std::to_string(group.copies) +
            "; make a template with 3 copies and move the volumes there";

@@ -11,6 +11,8 @@
 #include "cluster/map/first_sets.h"
 #include "cluster/map/heal_rules.h"
 #include "cluster/map/homes.h"
+#include "cluster/map/room_placement.h"
+#include "cluster/map/rooms.h"
 #include "platform/base/checksum.h"
 #include "platform/base/planted.h"
 
@@ -143,6 +145,21 @@ PlacementResult place_coded(const Map& map, const Coding& coding, PlacementReque
 
 constexpr uint32_t level_of_capacity_warning = 10;
 
+PlacementResult place_copies(const Map& map, PlacementRequest& request) {
+  PlacementResult result = place(request);
+  // The shares that balancing has left say nothing about the capacity of the fault sets.
+  const auto is_spread = [&](const Disks& set) {
+    return set.size() == request.copies && !is_crowded(map, set);
+  };
+  if (request.keep_shares && !result.warning.empty() &&
+      map.cluster.feature_level >= level_of_capacity_warning &&
+      std::ranges::all_of(result.sets, is_spread)) {
+    request.keep_shares = false;
+    result.warning = place(request).warning;
+  }
+  return result;
+}
+
 PlacementResult place_sets(const Map& map, GroupId id, DiskId back, bool by_weight,
                            DiskId columns_to, bool heals) {
   const AllocationGroup& group = map.groups.at(id);
@@ -180,19 +197,13 @@ PlacementResult place_sets(const Map& map, GroupId id, DiskId back, bool by_weig
     request.set_count = std::bit_floor(group.set_count);
     request.current.resize(request.set_count);
   }
-  request.keep_shares = !by_weight && is_balanced(map, request);
-  PlacementResult result =
-      coding == nullptr ? place(request) : place_coded(map, *coding, request, columns_to);
-  // The shares that balancing has left say nothing about the capacity of the fault sets.
-  const auto is_spread = [&](const Disks& set) {
-    return set.size() == group.copies && !is_crowded(map, set);
+  const auto place_part = [&](PlacementRequest& part) {
+    part.keep_shares = !by_weight && is_balanced(map, part);
+    return coding == nullptr ? place_copies(map, part)
+                             : place_coded(map, *coding, part, columns_to);
   };
-  if (request.keep_shares && coding == nullptr && !result.warning.empty() &&
-      map.cluster.feature_level >= level_of_capacity_warning &&
-      std::ranges::all_of(result.sets, is_spread)) {
-    request.keep_shares = false;
-    result.warning = place(request).warning;
-  }
+  PlacementResult result = spans_rooms(group.copies) ? place_in_rooms(map, request, place_part)
+                                                     : place_part(request);
   repeat_to(result.sets, group.set_count);
   if (coding != nullptr && !result.columns.empty())
     repeat_to(result.columns, group.set_count / coding->data);
@@ -232,6 +243,8 @@ std::string check_target(const Map& map, const AllocationGroup& group, const Dis
     if (!map.disks.contains(disk)) return who + " is not known";
     if (!may_hold(map, group, place, disk))
       return who + " is not where template " + group.template_name + " places this copy";
+    if (!keeps_room(map, group, before[place], disk))
+      return who + " is not in the room of the copy that it would replace";
     if (!contains(before, disk) && drain_of(map, disk) == Drain::on)
       return who + " is being drained";
   }
@@ -279,6 +292,7 @@ std::vector<DiskId> without_moves(const Map& map, const DiskSet& set,
     for (size_t place = target.size(); place-- > 0;) {
       if (contains(set.acting, target[place]) || !may_hold(map, group, place, disk)) continue;
       if (is_bound_to_column(map, set.id, place)) continue;
+      if (!keeps_room(map, group, target[place], disk)) continue;
       Disks kept = target;
       kept[place] = disk;
       if (is_crowded(map, kept) && !is_crowded(map, target)) continue;

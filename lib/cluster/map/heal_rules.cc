@@ -5,6 +5,7 @@
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/rooms.h"
 #include "cluster/map/stop_check.h"
 #include "platform/base/planted.h"
 
@@ -110,10 +111,28 @@ std::string other_fault_set(const Map& map, const std::vector<DiskId>& disks) {
   return {};
 }
 
-std::string mass_outage(const Map& map, GroupId group) {
+// The disks among which the copies of `healed` are rebuilt.
+std::set<DiskId> disks_beside(const Map& map, GroupId group, DiskId healed) {
+  std::set<DiskId> disks = disks_of_group(map, group);
+  std::erase_if(disks,
+                [&](DiskId disk) { return !keeps_room(map, map.groups.at(group), healed, disk); });
+  return disks;
+}
+
+// One list for each room of `disks` if the group spans rooms, else one list.
+std::vector<std::set<DiskId>> scopes_of_healing(const Map& map, GroupId group,
+                                                const std::vector<DiskId>& disks) {
+  std::vector<std::set<DiskId>> scopes;
+  for (const DiskId disk : disks)
+    if (std::ranges::none_of(scopes, [disk](const auto& scope) { return scope.contains(disk); }))
+      scopes.push_back(disks_beside(map, group, disk));
+  return scopes;
+}
+
+std::string mass_outage(const Map& map, GroupId group, const std::set<DiskId>& scope) {
   size_t all = 0, down = 0;
   std::set<std::string> fault_sets;
-  for (const DiskId disk : disks_of_group(map, group)) {
+  for (const DiskId disk : scope) {
     if (!map.disks.contains(disk) || drain_for(map, disk, group) == Drain::on) continue;
     ++all;
     if (map.disk_serves(disk)) continue;
@@ -121,16 +140,21 @@ std::string mass_outage(const Map& map, GroupId group) {
     fault_sets.insert(fault_set_of(map, disk));
   }
   if (fault_sets.size() < 2 || 2 * down < all || SP_PLANTED_BUG(heal_ignores_fault_sets)) return {};
+  const AllocationGroup& row = map.groups.at(group);
+  const std::string room(spans_rooms(row.copies) ? room_of_disk(map, *scope.begin()) : "");
   return "more than one fault set is affected, and " + std::to_string(down) + " of the " +
-         std::to_string(all) + " disks of template " + map.groups.at(group).template_name +
-         " are down";
+         std::to_string(all) + " disks of template " + row.template_name +
+         (room.empty() ? "" : " in room " + room) + " are down";
 }
 
-NodeId node_in_maintenance(const Map& map, int64_t now_ms, GroupId group) {
-  const auto used = group == 0 ? std::set<DiskId>() : disks_of_group(map, group);
+// Without scopes, any node with a disk counts.
+NodeId node_in_maintenance(const Map& map, int64_t now_ms,
+                           const std::vector<std::set<DiskId>>& scopes) {
   for (const auto& [node, row] : map.maintenance) {
     const auto is_there = [&, node = node](const auto& disk) {
-      return disk.second.server.node == node && (group == 0 || used.contains(disk.first));
+      const auto has_it = [&disk](const auto& scope) { return scope.contains(disk.first); };
+      return disk.second.server.node == node &&
+             (scopes.empty() || std::ranges::any_of(scopes, has_it));
     };
     if (is_in_maintenance(row, now_ms) && std::ranges::any_of(map.disks, is_there)) return node;
   }
@@ -223,10 +247,14 @@ std::optional<Obstacle> obstacle_to_healing(const Map& map, const std::vector<Di
   if (disks.empty()) return std::nullopt;
   if (std::string why = only_copy_among(map, disks, group); !why.empty())
     return Obstacle{Hindrance::only_copy, std::move(why)};
-  if (std::string why = group == 0 ? other_fault_set(map, disks) : mass_outage(map, group);
-      !why.empty())
+  const auto scopes =
+      group == 0 ? std::vector<std::set<DiskId>>() : scopes_of_healing(map, group, disks);
+  if (std::string why = group == 0 ? other_fault_set(map, disks) : ""; !why.empty())
     return Obstacle{Hindrance::fault_sets, std::move(why)};
-  if (const NodeId node = node_in_maintenance(map, now_ms, group); node != 0)
+  for (const std::set<DiskId>& scope : scopes)
+    if (std::string why = mass_outage(map, group, scope); !why.empty())
+      return Obstacle{Hindrance::fault_sets, std::move(why)};
+  if (const NodeId node = node_in_maintenance(map, now_ms, scopes); node != 0)
     return Obstacle{Hindrance::maintenance, "node " + std::to_string(node) + " is in maintenance"};
   for (const DiskId disk : disks)
     if (care_of_disk(map, disk).drain == Drain::paused)
@@ -238,6 +266,15 @@ std::optional<Obstacle> obstacle_to_healing(const Map& map, const std::vector<Di
 
 std::string why_not_healed_to(const Map& map, GroupId group, const std::vector<DiskId>& healed,
                               const std::vector<DiskId>& before, const std::vector<DiskId>& after) {
+  if (spans_rooms(map.groups.at(group).copies)) {
+    for (const DiskId disk : before) {
+      const std::string_view room = room_of_disk(map, disk);
+      if (!room.empty() && copies_in(map, room, after) <
+                               std::min<size_t>(copies_in(map, room, before), copies_per_room))
+        return "template " + map.groups.at(group).template_name +
+               " has too few other disks in room " + std::string(room);
+    }
+  }
   if (std::ranges::find_first_of(after, healed) == after.end()) {
     if (after == before) return {};
     const CopySpread old = spread_over(map, before), next = spread_over(map, after);

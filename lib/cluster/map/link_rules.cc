@@ -5,6 +5,7 @@
 #include <optional>
 #include <tuple>
 
+#include "cluster/map/rooms.h"
 #include "platform/base/planted.h"
 
 namespace sp::map {
@@ -23,6 +24,25 @@ size_t lasting_copies(const SetCopies& set, const LinkMatrix& links, NodeMask gr
       of_heirs = std::min(of_heirs, lasting_copies(set, links, group, place));
   }
   return of_heirs == SIZE_MAX ? count : of_heirs;
+}
+
+// The nodes that some of `nodes` do not reach.
+NodeMask cut_from_any(const LinkMatrix& links, NodeMask nodes) {
+  NodeMask cut = 0;
+  for (const NodeId node : nodes_of(nodes)) cut |= links.cut_from(node);
+  return cut;
+}
+
+std::vector<NodeMask> candidate_groups(const LinkMatrix& links, NodeMask nodes,
+                                       const std::array<NodeMask, 2>& rooms) {
+  std::vector<NodeMask> groups;
+  for (const NodeId hub : nodes_of(nodes)) {
+    const NodeMask all = nodes & ~links.cut_from(hub);
+    for (const NodeMask group : {all, all & ~(rooms[1] & cut_from_any(links, all & rooms[0])),
+                                 all & ~(rooms[0] & cut_from_any(links, all & rooms[1]))})
+      if (std::ranges::count(groups, group) == 0) groups.push_back(group);
+  }
+  return groups;
 }
 
 }  // namespace
@@ -66,6 +86,8 @@ Holdings holdings_of(const Map& map, const DiskUp& is_usable) {
         columns.nodes.push_back(map.disks.at(disk).server.node);
     }
   }
+  if (const auto rooms = rooms_of(map); rooms && has_group_in_rooms(map))
+    holdings.rooms = {nodes_in(map, (*rooms)[0]), nodes_in(map, (*rooms)[1])};
   return holdings;
 }
 
@@ -94,14 +116,11 @@ Served served_by(const Holdings& holdings, const LinkMatrix& links, NodeMask gro
 KeptGroup best_group(const Holdings& holdings, const LinkMatrix& links, NodeMask nodes,
                      const GroupPreference& preference) {
   // The last part is higher for lower node numbers.
-  using Rank = std::tuple<Served, int, int, int64_t, NodeMask>;
+  using Rank = std::tuple<Served, bool, bool, int, int, int64_t, NodeMask>;
   std::optional<Rank> best_rank;
   KeptGroup best;
-  std::vector<NodeMask> tried;
-  for (const NodeId hub : nodes_of(nodes)) {
-    const NodeMask group = nodes & ~links.cut_from(hub);
-    if (std::ranges::count(tried, group) != 0) continue;
-    tried.push_back(group);
+  const auto rooms = SP_PLANTED_BUG(links_ignore_rooms) ? std::array<NodeMask, 2>() : holdings.rooms;
+  for (const NodeMask group : candidate_groups(links, nodes, rooms)) {
     int64_t faults = 0;
     NodeMask mirrored = 0;
     for (const NodeId node : nodes_of(group)) {
@@ -109,8 +128,10 @@ KeptGroup best_group(const Holdings& holdings, const LinkMatrix& links, NodeMask
       mirrored |= mask_of(static_cast<NodeId>(limits::nodes_max - node));
     }
     const Served served = served_by(holdings, links, group);
-    const Rank rank{served, std::popcount(group), std::popcount(group & preference.in_use), -faults,
-                    mirrored};
+    const bool joins_rooms_well = (cut_from_any(links, group & rooms[0]) & group & rooms[1]) == 0;
+    const bool is_in_first_room = (group & rooms[0]) != 0;
+    const Rank rank{served, joins_rooms_well, is_in_first_room, std::popcount(group),
+                    std::popcount(group & preference.in_use), -faults, mirrored};
     if (best_rank && rank < *best_rank) continue;
     best_rank = rank;
     best = {group, served};

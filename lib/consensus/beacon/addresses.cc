@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "cluster/map/rooms.h"
 #include "cluster/wire/trust.h"
 
 namespace sp::beacon {
@@ -117,7 +118,7 @@ std::string Addresses::conflict_with(const map::Map& map) const {
           is_missing ? "has no address there" : "uses " + used[network]);
     }
   }
-  return "";
+  return map::why_not_room(map, self_, own().room);
 }
 
 Status Addresses::reload() {
@@ -129,6 +130,7 @@ Status Addresses::reload() {
     if (now == read.end()) continue;
     node.address = now->address;
     node.other_addresses = now->other_addresses;
+    node.room = now->room;
   }
   return {};
 }
@@ -138,6 +140,7 @@ std::optional<wire::NetworkNews> Addresses::news(const Peers& peers, uint64_t te
   if (std::exchange(told_term_, term) == term && now < tell_at_) return std::nullopt;
   tell_at_ = now + network_news_interval;
   wire::NetworkNews news{own().address, own().other_addresses, reloads_, trouble_, peers.ways()};
+  news.room.text = own().room;
   if (news.trouble.empty() && now - conflict_since_ >= conflict_told_after)
     news.trouble = conflict_;
   const size_t networks = map::ips_of(own()).size();

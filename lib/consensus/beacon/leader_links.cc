@@ -277,8 +277,13 @@ void Leader::seek_wider_leader() {
   links_.judged = now;
   map::NodeMask storage = 0;
   for (const map::Service& server : running_servers()) storage |= mask_of(server.id.node);
-  if (map::best_group(holdings(), links_.in_force, storage, {}).served.writable < map.sets.size())
+  const map::Holdings all = holdings();
+  const auto is_up = [&map](NodeId node) { return map.nodes.at(node).up; };
+  if (map::best_group(all, links_.in_force, storage, {}).served.writable < map.sets.size())
     hand_over_for_links(map::nodes_of(wider).front(), "sets wait, and that node hears more nodes");
+  else if ((storage & all.rooms[0]) == 0 &&
+           std::ranges::any_of(map::nodes_of(missed & all.rooms[0]), is_up))
+    hand_over_for_links(map::nodes_of(wider).front(), "that node hears the first room");
 }
 
 // One verdict may come from a brief outage.

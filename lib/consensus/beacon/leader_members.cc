@@ -1,6 +1,7 @@
 // Nodes and members: who is silent, who is new, who may vote.
 #include <algorithm>
 
+#include "cluster/map/rooms.h"
 #include "consensus/beacon/leader.h"
 #include "consensus/beacon/old_state.h"
 #include "platform/base/planted.h"
@@ -16,7 +17,7 @@ constexpr auto change_members_every = std::chrono::milliseconds(100);
 
 bool same_configuration(const map::Node& a, const map::Node& b) {
   return a.name == b.name && a.fault_set == b.fault_set && a.address == b.address &&
-         a.other_addresses == b.other_addresses;
+         a.other_addresses == b.other_addresses && a.room == b.room;
 }
 
 }  // namespace
@@ -99,7 +100,8 @@ void Leader::tell_of_low_level() {
 }
 
 // The leader's sp.toml introduces nodes. But servers are dialled at the addresses of their node, so
-// an outdated file must not change these: only a node's own file does.
+// an outdated file must not change these: only a node's own file does. The same holds for its room,
+// which decides where copies are.
 std::vector<map::Node> Leader::wanted_nodes() const {
   const map::Map& map = consensus_.state().map();
   std::vector<map::Node> nodes = options_.nodes;
@@ -108,11 +110,17 @@ std::vector<map::Node> Leader::wanted_nodes() const {
     if (node == nodes.end()) node = nodes.insert(node, known);
     node->other_addresses = known.other_addresses;
     node->address = known.address;
+    node->room = known.room;
     const auto watch = nodes_.find(id);
     if (watch == nodes_.end() || watch->second.networks.address.empty()) continue;
     node->address = watch->second.networks.address;
     node->other_addresses = watch->second.networks.other_addresses;
+    node->room = watch->second.networks.room.text;
   }
+  // The node reports why (Addresses::conflict_with).
+  for (map::Node& node : nodes)
+    if (!map::why_not_room(map, node.id, node.room).empty())
+      node.room = map::room_of_node(map, node.id);
   return nodes;
 }
 

@@ -4,6 +4,7 @@
 #include "cluster/map/band_rules.h"
 #include "cluster/map/first_sets.h"
 #include "cluster/map/group_placement.h"
+#include "cluster/map/rooms.h"
 #include "cluster/map/set_rules.h"
 #include "cluster/map/split_rules.h"
 #include "consensus/state/apply.h"
@@ -48,8 +49,12 @@ Status check_template(const Draft& draft, const PutTemplate& command) {
   const Template& row = command.row;
   const std::string who = "template '" + row.name + "'";
   SP_CHECK(check_name("template", row.name, NameStyle::plain));
-  if (row.copies == 0 || row.copies > limits::copies_max)
-    return Error(Code::invalid, who + ": copies must be 1 to 3");
+  if (row.copies == 0 || row.copies > limits::copies_in_rooms)
+    return Error(Code::invalid, who + ": copies must be 1 to 3, or 4 in two rooms");
+  if (spans_rooms(row.copies) && draft.map().cluster.feature_level < level_of_rooms)
+    return Error(Code::invalid, who + ": 4 copies need feature level " +
+                                    std::to_string(level_of_rooms) +
+                                    "; upgrade all nodes, then run 'sp-node raise-level'");
   if (row.min_copies == 0 || row.min_copies > row.copies)
     return Error(Code::invalid, who + ": the least number of copies must be 1 to copies");
   if (row.place_all.empty())
@@ -70,12 +75,36 @@ Status check_template(const Draft& draft, const PutTemplate& command) {
   return {};
 }
 
+// Only for a new placement: the other settings of a template can change while a room is gone.
+Status check_rooms(const Draft& draft, const Template& row) {
+  const std::string why = spans_rooms(row.copies) ? why_not_in_rooms(draft.map(), row) : "";
+  return why.empty() ? Status() : Error(Code::refused, "template '" + row.name + "': " + why);
+}
+
+// The copies of a room have nowhere else to go.
+Status check_rooms_left(const Draft& draft, const PlacementGroup& after,
+                        const std::vector<DiskId>& removed, const std::string& user) {
+  const std::vector<DiskId> left(after.disks.begin(), after.disks.end());
+  for (const DiskId disk : removed) {
+    const std::string room(room_of_disk(draft.map(), disk));
+    if (room.empty() || !draft.map().disk_serves(disk) ||
+        copies_in(draft.map(), room, left) >= copies_per_room)
+      continue;
+    return Error(Code::refused, "placement group '" + after.name +
+                                    "' would have fewer than two disks in room " + room +
+                                    ", but template '" + user +
+                                    "' keeps two copies there; add others first");
+  }
+  return {};
+}
+
 Status create_template(Draft& draft, const PutTemplate& command) {
   if (draft.find<Template>(command.row.name) != nullptr)
     return Error(Code::exists, "template '" + command.row.name +
                                    "' exists already; update it, or choose another name");
   if (draft.map().cluster.feature_level >= level_of_splits)
     SP_CHECK(check_first_placement(draft.map(), command.row));
+  SP_CHECK(check_rooms(draft, command.row));
   const GroupId last = draft.map().cluster.group_last;
   if (last >= limits::allocation_groups_max - 1)
     return Error(Code::no_space,
@@ -132,6 +161,7 @@ Status update_template(Draft& draft, const PutTemplate& command) {
   const bool places = moves || known->place_all != command.row.place_all ||
                       known->place_head != command.row.place_head ||
                       known->place_tail != command.row.place_tail;
+  if (places) SP_CHECK(check_rooms(draft, command.row));
   if (before != command.row.name) rename_template(draft, before, command.row.name);
   Template& row = draft.edit<Template>(command.row.name);
   row = command.row;
@@ -187,6 +217,7 @@ Status apply_one(Draft& draft, const UpdatePlacementGroup& command) {
                                       " disks, but template '" + name + "' keeps " +
                                       std::to_string(user.copies) +
                                       " copies, and one would be dropped; add others first");
+    if (spans_rooms(user.copies)) SP_CHECK(check_rooms_left(draft, row, command.remove, name));
     if (row.disks.size() < least)
       return Error(Code::refused, who + " would have " + std::to_string(row.disks.size()) +
                                       " disks, but template '" + name + "' needs at least " +

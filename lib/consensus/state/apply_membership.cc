@@ -4,6 +4,7 @@
 #include "cluster/map/disk_rules.h"
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/outdated_disks.h"
+#include "cluster/map/rooms.h"
 #include "cluster/map/set_rules.h"
 #include "cluster/map/target_rules.h"
 #include "consensus/state/apply.h"
@@ -91,7 +92,8 @@ bool enter_disk(Draft& draft, ServiceId server, const Disk& seen, bool tested = 
 // target would be complete without that copy.
 DiskSet with_copy_staying(const Map& map, const DiskSet& set, DiskId lost, const DiskUp& up) {
   const auto leaving = std::ranges::find_if(set.acting, [&](DiskId disk) {
-    return disk != lost && std::ranges::count(set.target, disk) == 0;
+    return disk != lost && std::ranges::count(set.target, disk) == 0 &&
+           keeps_room(map, map.groups.at(set.id.group), lost, disk);
   });
   if (map.cluster.feature_level < level_of_healing || leaving == set.acting.end()) return set;
   std::vector<DiskId> target = set.target;

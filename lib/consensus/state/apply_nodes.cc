@@ -7,7 +7,9 @@
 #include "cluster/map/homes.h"
 #include "cluster/map/node_addresses.h"
 #include "cluster/map/node_roles.h"
+#include "cluster/map/rooms.h"
 #include "consensus/state/apply.h"
+#include "consensus/state/place.h"
 #include "consensus/state/tenants.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
@@ -44,6 +46,8 @@ Status check_node(const Draft& draft, const Node& given) {
   SP_CHECK(check_name("node", given.name, NameStyle::dotted));
   if (!given.fault_set.empty())
     SP_CHECK(check_name("fault set", given.fault_set, NameStyle::plain));
+  if (const std::string why = why_not_room(draft.map(), given.id, given.room); !why.empty())
+    return Error(Code::refused, node_text(given.id) + ' ' + why);
   if (!are_other_addresses(given.other_addresses))
     return Error(Code::invalid,
                  node_text(given.id) + ": other_addresses are up to three IP addresses");
@@ -132,6 +136,7 @@ Status apply_one(Draft& draft, const PutNode& command) {
                                     "of sp.toml, or bring it back with 'sp-node add'");
   const Node* known = draft.find<Node>(given.id);
   const bool moved = known != nullptr && known->fault_set != given.fault_set;
+  const bool has_other_room = known != nullptr && known->room != given.room;
   const bool was_up = known != nullptr && known->up;
   const bool agreed = known != nullptr && draft.map().cluster.feature_level >= 2;
   const bool voting = agreed ? known->voting : given.voting;
@@ -139,6 +144,7 @@ Status apply_one(Draft& draft, const PutNode& command) {
   row = given;
   row.up = was_up;
   row.voting = voting;
+  if (has_other_room) place_groups_in_rooms(draft);
   if (moved) place_all_groups(draft);
   return {};
 }

@@ -3,6 +3,7 @@
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/rooms.h"
 #include "cluster/map/stop_check.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/place.h"
@@ -62,8 +63,8 @@ Status place_drained(Draft& draft, DiskId disk) {
     return Error(Code::refused,
                  who + " cannot be drained: without it the " + std::to_string(group.copies) +
                      " copies of template " + group.template_name +
-                     " would not be on different fault sets; add disks of another one to "
-                     "placement group " +
+                     " would not be on different fault sets; add disks of another one" +
+                     (spans_rooms(group.copies) ? " in its room" : "") + " to placement group " +
                      row.place_all);
   }
   SP_PROBE(state_disk_drained);

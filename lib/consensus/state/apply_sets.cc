@@ -6,6 +6,7 @@
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/group_placement.h"
 #include "cluster/map/outdated_disks.h"
+#include "cluster/map/rooms.h"
 #include "cluster/map/set_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
@@ -57,14 +58,26 @@ Error stale(const DiskSet& set) {
                            std::to_string(set.revision) + "; read its row again"};
 }
 
-// A copy for which placement has no disk stays on the one that it has. Those in further fault sets
-// come first.
+// Whether `disks` have more copies than are wanted in the room of `disk`, once that is among them.
+bool overfills_room(const Map& map, const DiskSet& set, const std::vector<DiskId>& disks,
+                    DiskId disk) {
+  if (!spans_rooms(map.groups.at(set.id.group).copies)) return false;
+  const std::string_view room = room_of_disk(map, disk);
+  const size_t added = std::ranges::count(disks, disk) == 0 ? 1 : 0;
+  return room.empty() || copies_in(map, room, disks) + added > copies_per_room;
+}
+
+// A copy for which placement has no disk stays on the one that it has. Those in a room that lacks
+// one come first, and then those in further fault sets.
 void keep_copies(const Map& map, std::vector<DiskId>& target, const DiskSet& set, size_t copies) {
   const size_t wanted = std::min(copies, set.target.size());
-  for (const bool must_be_apart : {true, false}) {
+  for (const auto& [must_be_lacked, must_be_apart] :
+       {std::pair(true, true), std::pair(true, false), std::pair(false, true),
+        std::pair(false, false)}) {
     for (const auto* const holders : {&set.acting, &set.recovering}) {
       for (const DiskId disk : *holders) {
         if (target.size() >= wanted || std::ranges::count(target, disk) != 0) continue;
+        if (must_be_lacked && overfills_room(map, set, target, disk)) continue;
         const auto is_beside = [&](DiskId other) { return is_crowded(map, {disk, other}); };
         if (!must_be_apart || std::ranges::none_of(target, is_beside)) target.push_back(disk);
       }
@@ -89,17 +102,25 @@ void keep_fault_sets(const Map& map, std::vector<DiskId>& target, const DiskSet&
       std::vector<DiskId> other = target;
       other[place] = disk;
       const bool is_filled = std::ranges::count(set.acting, target[place]) != 0;
-      if (!is_filled && !is_crowded(map, other)) target = std::move(other);
+      if (!is_filled && !is_crowded(map, other) &&
+          keeps_room(map, map.groups.at(set.id.group), target[place], disk))
+        target = std::move(other);
     }
   }
 }
 
 // A promotion drops the last copy outside the target. That is to be the one in the fault set of the
-// new copy, or two copies would be there until the next one has moved.
+// new copy, or two copies would be there until the next one has moved. Above all, it is to be in
+// the room that has too many.
 DiskSet with_replaced_copy_last(const Map& map, DiskSet set, DiskId promoted) {
   if (map.cluster.feature_level < level_of_healing) return set;
   std::stable_partition(set.acting.begin(), set.acting.end(), [&](DiskId disk) {
     return std::ranges::count(set.target, disk) != 0 || !is_crowded(map, {disk, promoted});
+  });
+  std::vector<DiskId> all = set.acting;
+  all.push_back(promoted);
+  std::stable_partition(set.acting.begin(), set.acting.end(), [&](DiskId disk) {
+    return std::ranges::count(set.target, disk) != 0 || !overfills_room(map, set, all, disk);
   });
   return set;
 }
@@ -222,6 +243,13 @@ void place_all_groups(Draft& draft) {
   std::vector<GroupId> groups;
   for (const auto& [id, group] : draft.map().groups) groups.push_back(id);
   for (const GroupId id : groups) place_group(draft, id);
+}
+
+void place_groups_in_rooms(Draft& draft) {
+  std::vector<GroupId> groups;
+  for (const auto& [id, group] : draft.map().groups)
+    if (spans_rooms(group.copies)) groups.push_back(id);
+  for (const GroupId id : groups) place_with(draft, id, 0, true);
 }
 
 void place_moved_disks(Draft& draft, const DisksBefore& before) {

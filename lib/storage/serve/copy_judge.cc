@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/rooms.h"
 #include "platform/base/planted.h"
 
 namespace sp::serve {
@@ -30,7 +31,7 @@ io::Duration blamed_from(const map::Disk& disk) {
 enum class Lag : uint8_t { none, shared, alone, unknown };
 
 // A copy lags alone if it took many times as long as all others. One of those must be on a third
-// node, so that a slow primary blames nobody, and must not be of a faster class.
+// node, so that a slow primary blames nobody, and must not be of a faster class, or nearer.
 Lag lag_of(const map::Map& map, std::span<const DiskId> disks, std::span<const io::Duration> times,
            size_t index) {
   const auto is_known = [&map](DiskId disk) { return map.disks.contains(disk); };
@@ -42,8 +43,11 @@ Lag lag_of(const map::Map& map, std::span<const DiskId> disks, std::span<const i
     const map::Disk& other = map.disks.at(disks[i]);
     if (other.server.node == accused.server.node) continue;
     if (times[index] < times[i] * blamed_factor) return Lag::shared;
-    if (other.server.node != map.disks.at(disks.front()).server.node &&
-        (accused.solid_state || !other.solid_state))
+    const NodeId primary = map.disks.at(disks.front()).server.node;
+    const bool is_nearer = map::are_far_apart(map, accused.server.node, primary) &&
+                           map::are_far_apart(map, accused.server.node, other.server.node) &&
+                           !SP_PLANTED_BUG(serve_judges_lag_across_rooms);
+    if (other.server.node != primary && !is_nearer && (accused.solid_state || !other.solid_state))
       lag = Lag::alone;
   }
   return lag;

@@ -605,6 +605,23 @@ void check_other_addresses(Faults& faults, const Config& config) {
   }
 }
 
+void check_rooms(Faults& faults, const Config& config) {
+  std::set<std::string> rooms;
+  std::map<std::string, std::string> room_of_fault_set;
+  for (const auto& [id, node] : config.nodes) {
+    if (node.room.empty()) continue;
+    if (rooms.insert(node.room).second && rooms.size() > 2)
+      faults.add(fmt::format(
+          "node.{}.room names a third room, {}: a cluster has two, and its witness is in neither",
+          id, node.room));
+    if (!node.fault_set.empty() &&
+        room_of_fault_set.try_emplace(node.fault_set, node.room).first->second != node.room)
+      faults.add(fmt::format(
+          "node.{}.fault_set {} has nodes in the other room too: give it another name in each room",
+          id, node.fault_set));
+  }
+}
+
 // What no section can see alone: names, ports and disks given twice, nobody voting.
 void check_whole(Faults& faults, const Config& config) {
   std::set<std::string> names, places, disks;
@@ -640,6 +657,7 @@ void check_whole(Faults& faults, const Config& config) {
   }
   check_addresses(faults, config);
   check_other_addresses(faults, config);
+  check_rooms(faults, config);
   if (config.nodes.empty())
     faults.add("there is no [node.N]: name at least one node");
   else if (!voters)
