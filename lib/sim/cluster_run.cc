@@ -12,6 +12,7 @@
 #include "sim/actor/key_admin.h"
 #include "sim/actor/photographer.h"
 #include "sim/actor/relocator.h"
+#include "sim/actor/room_admin.h"
 #include "sim/actor/room_maker.h"
 #include "sim/actor/sharers.h"
 #include "sim/actor/split_admin.h"
@@ -22,6 +23,7 @@
 #include "sim/check/stripes.h"
 #include "sim/cluster/cluster.h"
 #include "sim/drill/drill.h"
+#include "sim/drill/room_drill.h"
 #include "sim/fault/beyond.h"
 #include "sim/fault/cluster_faults.h"
 #include "sim/fault/last_second.h"
@@ -76,6 +78,7 @@ Actors actors_of(Cluster& cluster, const Knobs& knobs, const RunOptions& options
   all.emplace_back("the coding", make_unique<CodingAdmin>(cluster, coding));
   all.emplace_back(
       "a split", make_unique<SplitAdmin>(cluster, knobs.number(Knob::splits), options.faults_for));
+  all.emplace_back("a conversion", make_unique<RoomAdmin>(cluster, options.faults_for));
   all.emplace_back("a change of keys", make_unique<KeyAdmin>(cluster, knobs[Knob::node_keys] == 2));
   return all;
 }
@@ -152,6 +155,7 @@ class Run {
     cluster_.management.set_patient(knobs_[Knob::patient] != 0);
     if (auto wrong = cluster_.start(); !wrong.empty()) return "liveness: start: " + wrong;
     if (auto wrong = break_networks_alone(); !wrong.empty()) return wrong;
+    if (auto wrong = strike_rooms_alone(); !wrong.empty()) return wrong;
     if (auto wrong = targets_.start(); !wrong.empty()) return "liveness: start: " + wrong;
     for (const auto& [name, actor] : actors_) actor->start();
     if (advance([] { return false; }, milliseconds(300)); !wrong_.empty()) return wrong_;
@@ -223,6 +227,14 @@ class Run {
         advance([&] { return !steadiness.check().empty(); }, networks_alone_for);
     network_faults_.heal();
     return is_noticed ? "networks: although one network works, " + steadiness.check() : wrong_;
+  }
+
+  // With a min_copies of 3 no room goes on alone.
+  std::string strike_rooms_alone() {
+    if (knobs_[Knob::rooms] != 1 || cluster_.setup.min_copies > 2) return "";
+    const Status status = RoomDrill(cluster_, options_.seed, checked_advance()).execute();
+    if (!wrong_.empty() || status.ok()) return wrong_;
+    return "rooms: " + status.error().message();
   }
 
   // Work goes on over the loss of all that the beacons keep.

@@ -81,8 +81,33 @@ Knobs::Knobs(uint64_t seed, const Pins& pins) {
     node_keys = 1;
   if (node_keys == 2)
     values_[static_cast<size_t>(Knob::w_join)] = values_[static_cast<size_t>(Knob::w_leave)] = 0;
+  fit_to_rooms(pins);
   make_room_for_coding(pins);
   make_room_for_drill(pins);
+}
+
+// Unless they are pinned, rooms give way to what is rare and does not work in them.
+void Knobs::fit_to_rooms(const Pins& pins) {
+  const auto value = [this](Knob knob) -> int64_t& { return values_[static_cast<size_t>(knob)]; };
+  int64_t& rooms = value(Knob::rooms);
+  const int64_t nodes = std::max<int64_t>(value(Knob::nodes), 4);
+  const std::pair<Knob, int64_t> needs[] = {
+      {Knob::nodes, pins.contains(Knob::nodes) ? nodes : nodes - nodes % 2},
+      {Knob::witness, 1},
+      {Knob::copies, 3},
+      {Knob::older, 0},
+      {Knob::beyond, 0},
+      {Knob::coding, 0},
+      {Knob::drill, 0},
+      {Knob::slots, 0}};
+  if (!pins.contains(Knob::rooms)) {
+    for (const auto& [knob, needed] : needs)
+      if (pins.contains(knob) && value(knob) != needed) rooms = 0;
+    for (const Knob rare : {Knob::coding, Knob::drill, Knob::slots})
+      if (value(rare) > 0) rooms = 0;
+  }
+  if (rooms == 0) return;
+  for (const auto& [knob, needed] : needs) value(knob) = needed;
 }
 
 // A drill needs four servers that start when it says so, and a majority without any one node.

@@ -76,6 +76,13 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   setup.disks_per_server = knobs.number(Knob::disks);
   setup.sets = knobs.number(Knob::sets);
   setup.copies = static_cast<uint8_t>(std::min<int64_t>(knobs[Knob::copies], knobs[Knob::nodes]));
+  if (knobs[Knob::rooms] != 0) {
+    setup.rooms = true;
+    setup.names_rooms = knobs[Knob::rooms] == 1;
+    if (setup.names_rooms) setup.copies = limits::copies_in_rooms;
+    setup.room_round_trip = std::chrono::microseconds(knobs[Knob::room_us]);
+    setup.witness_round_trip = milliseconds(knobs[Knob::witness_ms]);
+  }
   setup.min_copies = std::min(static_cast<uint8_t>(knobs[Knob::min_copies]), setup.copies);
   setup.management = std::min(knobs.number(Knob::management), setup.storage_nodes);
   setup.client_nodes = knobs.number(Knob::client_nodes);

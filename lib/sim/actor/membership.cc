@@ -265,6 +265,10 @@ bool Membership::enough_without(const Cluster::Node& leaving, const map::Map& ma
     return std::any_of(disks.begin(), disks.end(),
                        [&](DiskId disk) { return placed(map).count(disk) != 0; });
   };
+  const auto is_neighbour = [&](const Cluster::Node& node) {
+    return has_disks(node) && node.room == leaving.room;
+  };
+  if (cluster_.setup.rooms && std::ranges::count_if(cluster_.nodes, is_neighbour) < 2) return false;
   const auto nodes = std::count_if(cluster_.nodes.begin(), cluster_.nodes.end(), has_disks);
   uint32_t needed = cluster_.setup.copies;
   for (const auto& [group, coding] : map.codings)

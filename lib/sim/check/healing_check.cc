@@ -7,17 +7,23 @@
 
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/heal_rules.h"
+#include "cluster/map/rooms.h"
 
 namespace sp::sim {
 
 namespace {
 
-// Of the template, by the disks that were not healed for it before.
-bool is_mass_outage(const map::Map& map, const map::Template& row, const std::set<DiskId>& begun) {
+// Of the template, by the disks that were not healed for it before. With four copies, of the room
+// of `healed`.
+bool is_mass_outage(const map::Map& map, const map::Template& row, const std::set<DiskId>& begun,
+                    DiskId healed) {
   size_t up = 0, down = 0;
   std::set<std::string> fault_sets;
   for (const DiskId disk : map.placement_groups.at(row.place_all).disks) {
     if (map::drain_for(map, disk, row.group) == map::Drain::on && !begun.contains(disk)) continue;
+    if (map::spans_rooms(row.copies) &&
+        map::room_of_disk(map, disk) != map::room_of_disk(map, healed))
+      continue;
     ++(map.disk_serves(disk) ? up : down);
     if (!map.disk_serves(disk)) fault_sets.insert(map::fault_set_of(map, disk));
   }
@@ -47,7 +53,7 @@ std::string HealingCheck::look(const map::Map* map) {
     for (const DiskId disk : begun) {
       const char* const why = map->cluster.healing_off           ? "healing is turned off"
                               : map->disk_serves(disk)           ? "it is up"
-                              : is_mass_outage(*map, row, begun) ? "half of the disks are down"
+                              : is_mass_outage(*map, row, begun, disk) ? "half of the disks are down"
                               : targets != targets_of_down_
                                   ? "it has data that no disk has that is up"
                                   : nullptr;

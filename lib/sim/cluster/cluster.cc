@@ -87,6 +87,8 @@ void Cluster::add_nodes() {
         "10.0." + std::to_string(place == 0 ? 0 : 100 + place) + "." + std::to_string(node.id);
     node.voting = i < voters || i >= first_spare;
     node.belongs = i < first_spare;
+    const bool is_witness = i >= setup.storage_nodes && i < voters;
+    if (setup.rooms && !is_witness) node.room = node.id % 2 == 1 ? "east" : "west";
     node.beacon.host = &world.add_host(host_name("beacon." + std::to_string(node.id)), node.ip);
     for (uint8_t network = 1; network < setup.networks; ++network) {
       node.other_ips.push_back("10.10" + std::to_string(network) + "." +
@@ -100,6 +102,12 @@ void Cluster::add_nodes() {
         setup.clients_on_storage ? i < setup.client_nodes : i >= voters && i < first_spare;
     if (clients_here) add_clients(node, setup.clients_per_node, false);
     if (node.belongs) rows_.push_back(row_of(node));
+    for (const Node& other : nodes) {
+      if (other.room == node.room) continue;
+      const bool is_across = !other.room.empty() && !node.room.empty();
+      world.net().set_distance(other.ip, node.ip,
+                               (is_across ? setup.room_round_trip : setup.witness_round_trip) / 2);
+    }
     nodes.push_back(std::move(node));
   }
   // Behind the others, which have their places.
@@ -150,8 +158,11 @@ void Cluster::add_clients(Node& node, uint32_t count, bool guests) {
 }
 
 map::Node Cluster::row_of(const Node& node) const {
-  return {node.id, "node" + std::to_string(node.id),           "", node.voting,
-          false,   node.ip + ":" + std::to_string(beacon_port)};
+  return {.id = node.id,
+          .name = "node" + std::to_string(node.id),
+          .voting = node.voting,
+          .address = node.ip + ":" + std::to_string(beacon_port),
+          .room = setup.names_rooms ? node.room : ""};
 }
 
 void Cluster::note(const std::string& text) {
@@ -180,8 +191,10 @@ beacon::Options Cluster::beacon_options(const Node& node) const {
                                   [&](const map::Node& row) { return row.id == node.id; });
   if (!listed) options.nodes.push_back(row_of(node));
   options.reload = [this, rows = options.nodes]() mutable {
-    for (map::Node& row : rows)
+    for (map::Node& row : rows) {
       row.other_addresses = map::other_addresses_text(nodes[row.id - 1].other_ips);
+      row.room = row_of(nodes[row.id - 1]).room;
+    }
     return Result(rows);
   };
   options.nodes = *options.reload();

@@ -133,6 +133,7 @@ void ClusterFaults::end_service(const Draws& draws) {
 }
 
 void ClusterFaults::end_node(const Draws& draws) {
+  if (cluster_.setup.rooms && draws->below(3) == 0) return end_room(draws);
   Cluster::Node* const leader = cluster_.leader();
   Cluster::Node& node = leader != nullptr && draws->below(3) == 0 ? *leader : any_node(draws);
   const Death death = draws->below(2) == 0 ? Death::silent : Death::power;
@@ -159,6 +160,7 @@ void ClusterFaults::cut_both(const Cluster::Node& a, const Cluster::Node& b, boo
 }
 
 void ClusterFaults::cut_links(const Draws& draws) {
+  if (cluster_.setup.rooms && draws->below(2) == 0) return cut_rooms(draws);
   auto& net = cluster_.world.net();
   Cluster::Node& a = any_node(draws);
   Cluster::Node& b = any_node(draws);
@@ -333,7 +335,10 @@ void ClusterFaults::change_placement(const Draws& draws) {
   const bool join = disk != 0;
   if (!join) {
     if (storage().size() <= cluster_.setup.copies) return;
-    const auto& disks = any_storage_node(draws).server->disks;
+    const Cluster::Node& node = any_storage_node(draws);
+    const auto is_neighbour = [&node](const auto* other) { return other->room == node.room; };
+    if (cluster_.setup.rooms && std::ranges::count_if(storage(), is_neighbour) <= 2) return;
+    const auto& disks = node.server->disks;
     disk = outside_ = disks[draws->below(disks.size())];
   }
   cluster_.administrate(Management::post(

@@ -224,6 +224,52 @@ TEST_CASE("links: after one broken link or a cut between rooms a client lives, a
   CHECK_EQ(tally.apart_beside_hub, 0);
 }
 
+// Three servers in each room, and each set of broken links between the rooms. The rest may follow.
+TEST_CASE("links: however the links between two rooms break, one room can go on alone") {
+  const std::array<NodeMask, 2> rooms{0b1110, 0b1110000};
+  LinkShape shape;
+  for (const Target& x : {Target{1, 2}, Target{2, 3}, Target{3, 1}})
+    for (const Target& y : {Target{4, 5}, Target{5, 6}, Target{6, 4}})
+      shape.targets.insert(shape.targets.end(),
+                           {{x[0], y[0], x[1], y[1]}, {y[0], x[0], y[1], x[1]}});
+  const NodeMask all = rooms[0] | rooms[1];
+  for (uint32_t broken = 0; broken < 1U << 9; ++broken) {
+    CAPTURE(broken);
+    LinkCase one{shape, all, all};
+    for (uint32_t link = 0; link < 9; ++link)
+      if (holds(broken, link))
+        one.links.cut(static_cast<NodeId>(1 + link / 3), static_cast<NodeId>(4 + link % 3));
+    Holdings holdings{.rooms = rooms};
+    for (const Target& target : shape.targets)
+      holdings.sets.push_back(one.copies(one.start(target, all), all));
+    const NodeMask kept = best_group(holdings, one.links, all, {}).nodes;
+    NodeMask complete = all;  // the rooms that have a complete copy of each set
+    for (const Target& target : shape.targets) {
+      const auto primary = one.settle(target, kept);
+      REQUIRE(primary);
+      NodeMask acting = 0;
+      for (const DiskId disk : target) acting |= mask_of(static_cast<NodeId>(disk));
+      for (const NodeMask room : rooms)
+        if ((acting & kept & one.row(*primary) & room) == 0) complete &= ~room;
+    }
+    REQUIRE_NE(complete, 0);
+    REQUIRE_FALSE(one.flaps);
+    if (std::popcount(broken) == 1) REQUIRE_EQ(std::popcount(kept), 5);
+  }
+}
+
+TEST_CASE("links: the first room wins a tie against a larger one, but not against newer copies") {
+  Holdings holdings{{{{{1, true, true}, {3, true, true}, {2, true, true}, {4, true, true}}, 2}}};
+  holdings.rooms = {0b110, 0b111000};
+  LinkMatrix links;
+  for (const NodeId first : nodes_of(holdings.rooms[0]))
+    for (const NodeId second : nodes_of(holdings.rooms[1])) links.cut(first, second);
+  CHECK_EQ(best_group(holdings, links, 0b111110, {}).nodes, holdings.rooms[0]);
+  holdings.sets[0].copies[0] = {1, false, false};
+  holdings.sets[0].copies[2] = {2, false, false};
+  CHECK_EQ(best_group(holdings, links, 0b111110, {}).nodes, holdings.rooms[1]);
+}
+
 TEST_CASE("links: of equal groups the one in use stays, then the one with fewer faults") {
   const Holdings holdings{{{{{1, true, true}, {2, true, true}}, 1}}, {}};
   LinkMatrix links;

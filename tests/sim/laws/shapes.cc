@@ -37,6 +37,15 @@ void two_servers_and_witness(ClusterSetup& setup) {
   setup.min_copies = 1;
 }
 
+// Nodes 1 and 3 are in the first room. The client is in the second one.
+void two_rooms_and_witness(ClusterSetup& setup) {
+  servers(4)(setup);
+  setup.rooms = setup.witness = true;
+  setup.copies = 4;
+  setup.room_round_trip = std::chrono::milliseconds(2);
+  setup.witness_round_trip = std::chrono::milliseconds(20);
+}
+
 void add_journals(ClusterSetup& setup) {
   setup.hard_disks = 0b111;
   setup.journal_bytes = 2u << 20;
@@ -87,6 +96,7 @@ const std::vector<Shape>& shapes() {
       {.name = "client on the sick node", .sick = 1, .change = put_client_on_node_1},
       {.name = "sick leader", .sick = 1, .leader = 1},
       {.name = "four nodes", .leader = 1, .change = servers(4)},
+      {.name = "two rooms", .leader = 1, .change = two_rooms_and_witness},
       {.name = "two networks",
        .leader = 1,
        .change = [](ClusterSetup& setup) { setup.networks = 2; }},

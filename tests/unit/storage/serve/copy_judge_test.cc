@@ -83,6 +83,14 @@ TEST_CASE_FIXTURE(JudgedCopies, "no copy is sick if all are slow, or all but the
   CHECK(after_writes(60, {1, 300, 0}).empty());
 }
 
+TEST_CASE_FIXTURE(JudgedCopies, "a copy in the other room is compared with the copies there") {
+  map.nodes[1].room = map.nodes[2].room = "east";
+  map.nodes[3].room = "west";
+  CHECK(after_writes(60, {1, 1, 250}).empty());
+  map.nodes[2].room = "west";
+  CHECK(after_writes(60, {1, 2, 250}) == Disks{3});
+}
+
 TEST_CASE_FIXTURE(JudgedCopies, "a copy is judged by the time of the waits, not by their number") {
   for (int i = 0; i < 60; ++i) {
     CHECK(after_writes(1, {1, 1, 900}).empty());

@@ -45,6 +45,30 @@ TEST_CASE("a node may lack a network, and keeps the places of the others") {
   CHECK((mgmt_addresses(*config) == std::vector<io::Address>{{"10.0.0.2", 81}, {"fd00::2", 81}}));
 }
 
+TEST_CASE("sp.toml names two rooms at most, and no fault set in both") {
+  const auto with = [](const std::string& fault_set, const std::string& room) {
+    return with_other_addresses(fmt::format(R"([]
+room = "east"
+fault_set = "rack1"
+[node.3]
+name = "c"
+address = "10.0.0.3"
+room = "west"
+fault_set = "{}"
+[node.4]
+name = "d"
+address = "10.0.0.4"
+room = "{}")",
+                                            fault_set, room));
+  };
+  const auto config = with("rack2", "west");
+  REQUIRE(config.ok());
+  CHECK_EQ(parse_config(show_config(*config), "shown")->nodes.at(4).room, "west");
+  CHECK_NE(with("rack2", "north").error().message().find("third room"), std::string::npos);
+  CHECK_NE(with("rack1", "west").error().message().find("other room too"), std::string::npos);
+  CHECK_FALSE(with("rack2", "we st").ok());
+}
+
 TEST_CASE("other addresses that cannot work are refused with the reason") {
   const std::pair<std::string, std::string> cases[] = {
       {R"("10.0.1.2")", "a list"},
