@@ -31,7 +31,8 @@ bool VolumeImpl::gains_from_direct(const Piece& piece, const Route& to, HeldGran
   const map::Map& map = member_->map();
   const io::Instant now = host_.clock.recent();
   if (!direct_gain_.suits_load(pieces_.size(), piece.block_count, now)) return false;
-  if (!grant.is_open() && !grant.is_written_again(now)) return false;
+  // An ordinary write to a primary in the other room crosses the link twice.
+  if (!grant.is_open() && !grant.is_written_again(now) && !is_far(to.server->id)) return false;
   const auto group = map.groups.find(to.set.group);
   if (group == map.groups.end() || to.row->acting.size() <= group->second.min_copies) return false;
   return direct_gain_.suits_hard_disks() || std::ranges::all_of(to.row->acting, [&map](DiskId id) {

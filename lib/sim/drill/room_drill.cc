@@ -67,7 +67,6 @@ Status RoomDrill::change_leader() {
 
 Status RoomDrill::deal(Blow blow) {
   cluster_.note(fmt::format("room drill: blow {}", static_cast<int>(blow)));
-  cluster_.is_unattended = true;
   if (blow == Blow::east_lost || blow == Blow::west_lost) {
     for (Cluster::Node& node : cluster_.nodes)
       if (node.room == (blow == Blow::east_lost ? "east" : "west"))
@@ -116,7 +115,6 @@ Status RoomDrill::check_rest() {
 
 void RoomDrill::mend() {
   cluster_.note("room drill: all is mended");
-  cluster_.is_unattended = false;
   cluster_.world.net().heal();
   for (Cluster::Node& node : cluster_.nodes) cluster_.start_node(node);
 }

@@ -3,9 +3,9 @@
 #include <doctest/doctest.h>
 
 #include "sim/actor/caller.h"
-#include "sim/cluster/stage.h"
 #include "sim/drill/room_drill.h"
 #include "sim/workload/visitor.h"
+#include "stage.h"
 
 namespace sp::sim {
 namespace {

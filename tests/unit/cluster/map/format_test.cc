@@ -156,6 +156,7 @@ constexpr PinnedCommand pinned_commands[] = {
     {"NoteRemoteExports", 206, 9, 86, 0x829213f45b44eaed},
     {"NoteReach", 103, 12, 17, 0x8c12172957e82146},
     {"NoteOutage", 210, 12, 6, 0x0b51ffec80e02847},
+    {"SetHostRoom", 174, 12, 9, 0x0000000000000000},
 };
 
 struct PinnedMap {

@@ -104,7 +104,7 @@ inline Report report() {
 inline std::vector<Double> doubles() { return {Double{client, "10.0.0.1:5000", "10.0.0.2:5000"}}; }
 
 inline NetworkNews network_news() {
-  return {"10.0.0.1:4700", ",fd00::1", 2, "why", {{3, 2, WayState::mtu, 4, 5, 6}}};
+  return {"10.0.0.1:4700", ",fd00::1", 2, "why", {{3, 2, WayState::mtu, 4, 5, 6}}, {"east"}};
 }
 
 inline std::vector<ServiceReport> service_reports() {

@@ -5,8 +5,8 @@
 
 #include "cluster/map/balance.h"
 #include "cluster/map/fault_sets.h"
-#include "cluster/map/heal_rules.h"
-#include "unit/consensus/state/world.h"
+#include "cluster/map/group_placement.h"
+#include "world.h"
 
 namespace sp::state::test {
 namespace {
@@ -126,7 +126,7 @@ TEST_CASE("rooms: a node may move to the other one, but not to a third, nor take
   world.done(in_room(5, "west"));
   world.check_two_and_two();
   world.finish_moves();
-  world.done(map::AddHost{.host = 1024, .name = "h", .key = std::string(64, 'a'), .until_ms = 1});
+  world.done(map::AddHost{.host = 1024, .name = "h", .key = std::string(128, 'a'), .until_ms = 1});
   world.refused(map::SetHostRoom{1024, "north"}, Code::not_found, "no node is in room");
   world.done(map::SetHostRoom{1024, "west"});
   CHECK(map::room_of_node(world.map(), 1024) == "west");
@@ -156,9 +156,7 @@ TEST_CASE("rooms: no plan moves a copy to the other one") {
   const map::BalancePlan plan = map::plan_balance(world.map(), request);
   REQUIRE_FALSE(plan.sets.empty());
   after[0] = free_disk("east");
-  RoomWorld other;
-  other.convert();
-  other.done(map::RetargetSets{{{{1, 0}, before, after}}});
+  CHECK_EQ(map::check_target(world.map(), world.map().groups.at(1), before, after), "");
   world.done(map::RetargetSets{plan.sets});
   world.check_two_and_two();
 }
