@@ -93,7 +93,8 @@ Status print_plan(plan::Hardware hardware, const Values& v, const cli::OutputOpt
       return std::move(added).error().with(v.file);
   }
   if (v.nodes) SP_CHECK(hardware.add_nodes(*v.nodes, v.drives, v.racks));
-  if (v.has_witness) SP_CHECK(hardware.add("new witness", hardware.has_racks() ? "witness" : "", {0, 0}));
+  if (v.has_witness)
+    SP_CHECK(hardware.add("new witness", hardware.has_racks() ? "witness" : "", {0, 0}));
   if (hardware.has_racks() && hardware.nodes.size() > known_nodes)
     hardware.notes.emplace_back("each new node is assumed to vote; see Quorum in sp-plan(8)");
   for (const std::string& note : hardware.notes) fmt::print(stderr, "sp-plan: {}\n", note);

@@ -155,7 +155,7 @@ int main(int argc, char** argv) {
   add_policy(updating, v);
   updating.flag("--propagate", v.propagate,
                 "Apply the new limits to the existing volumes of the template as well.");
-  updating.flag("--force", v.erasure.force, 
+  updating.flag("--force", v.erasure.force,
                 "Proceed even if disks would become too full, or added copies would share a node.");
   updating.check([&v]() -> Status {
     if (v.confirmation.dry_run && (!v.places() || v.erasure.any()))

@@ -46,7 +46,8 @@ bool VolumeImpl::send_local(Piece& piece, const Route& to) {
   }
   const map::Service* const server = map.server_of(permit->disk);
   const auto load = server == nullptr ? std::nullopt : servers_->load_of(*server);
-  const std::shared_ptr<ReadChoice>& choice = servers_->read_choice(permit->disk, is_far(to.server->id));
+  const std::shared_ptr<ReadChoice>& choice =
+      servers_->read_choice(permit->disk, is_far(to.server->id));
   if (!load || (choice->is_local() && choice->is_stalled())) return false;
   piece.local = {choice, {choice->is_local(), piece.block_count, *load + 1, host_.clock.recent()}};
   if (!choice->is_local()) return false;

@@ -1,7 +1,7 @@
 // A change of the number of copies of a template that is in service. Pure.
 //
-// Added copies are filled like those of a rebuild. Meanwhile Template::min_copies_next is not 0, and
-// min_copies does not rise, so no write waits for them.
+// Added copies are filled like those of a rebuild. Meanwhile Template::min_copies_next is not 0,
+// and min_copies does not rise, so no write waits for them.
 #pragma once
 #include <optional>
 #include <string>

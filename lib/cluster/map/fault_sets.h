@@ -7,8 +7,8 @@
 
 namespace sp::map {
 
-// From this level on, each drive is a fault set while all disks are on one node. A set also uses all
-// fault sets and nodes that it can before one of them gets a further copy.
+// From this level on, each drive is a fault set while all disks are on one node. A set also uses
+// all fault sets and nodes that it can before one of them gets a further copy.
 constexpr uint32_t level_of_small_clusters = 12;
 bool are_drives_fault_sets(const Map& map);
 // The first disk of the drive that has this disk, in a cluster of one server. A drive without a

@@ -211,8 +211,8 @@ PlacementResult place_sets(const Map& map, GroupId id, DiskId back, bool by_weig
     return coding == nullptr ? place_copies(map, part)
                              : place_coded(map, *coding, part, columns_to);
   };
-  PlacementResult result = spans_rooms(group.copies) ? place_in_rooms(map, request, place_part)
-                                                     : place_part(request);
+  PlacementResult result =
+      spans_rooms(group.copies) ? place_in_rooms(map, request, place_part) : place_part(request);
   repeat_to(result.sets, group.set_count);
   if (coding != nullptr && !result.columns.empty())
     repeat_to(result.columns, group.set_count / coding->data);

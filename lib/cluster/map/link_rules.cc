@@ -119,7 +119,8 @@ KeptGroup best_group(const Holdings& holdings, const LinkMatrix& links, NodeMask
   using Rank = std::tuple<Served, bool, bool, int, int, int64_t, NodeMask>;
   std::optional<Rank> best_rank;
   KeptGroup best;
-  const auto rooms = SP_PLANTED_BUG(links_ignore_rooms) ? std::array<NodeMask, 2>() : holdings.rooms;
+  const auto rooms =
+      SP_PLANTED_BUG(links_ignore_rooms) ? std::array<NodeMask, 2>() : holdings.rooms;
   for (const NodeMask group : candidate_groups(links, nodes, rooms)) {
     int64_t faults = 0;
     NodeMask mirrored = 0;
@@ -130,8 +131,13 @@ KeptGroup best_group(const Holdings& holdings, const LinkMatrix& links, NodeMask
     const Served served = served_by(holdings, links, group);
     const bool joins_rooms_well = (cut_from_any(links, group & rooms[0]) & group & rooms[1]) == 0;
     const bool is_in_first_room = (group & rooms[0]) != 0;
-    const Rank rank{served, joins_rooms_well, is_in_first_room, std::popcount(group),
-                    std::popcount(group & preference.in_use), -faults, mirrored};
+    const Rank rank{served,
+                    joins_rooms_well,
+                    is_in_first_room,
+                    std::popcount(group),
+                    std::popcount(group & preference.in_use),
+                    -faults,
+                    mirrored};
     if (best_rank && rank < *best_rank) continue;
     best_rank = rank;
     best = {group, served};

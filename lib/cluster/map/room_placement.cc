@@ -47,9 +47,10 @@ PlacementResult place_in_rooms(
   const auto outside = std::ranges::find_if(
       whole.all, [&map](const PlacementDisk& disk) { return room_of_disk(map, disk.id).empty(); });
   if (outside != whole.all.end())
-    warn(fmt::format("disk {} gets no copies, because its node is in no room: set 'room' in "
-                     "sp.toml, then run 'sp-node reload'",
-                     outside->id));
+    warn(
+        fmt::format("disk {} gets no copies, because its node is in no room: set 'room' in "
+                    "sp.toml, then run 'sp-node reload'",
+                    outside->id));
   result.sets.resize(whole.set_count);
   for (size_t index = 0; index < whole.set_count; ++index) {
     for (size_t place = 0; place < copies_per_room * parts.size(); ++place) {

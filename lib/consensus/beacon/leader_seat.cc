@@ -1,5 +1,6 @@
-// Where the leader of two servers or two rooms sits. When the link between the sides breaks and both
-// have complete copies, the side of the leader goes on. So the first side leads while all is well.
+// Where the leader of two servers or two rooms sits. When the link between the sides breaks and
+// both have complete copies, the side of the leader goes on. So the first side leads while all is
+// well.
 #include <algorithm>
 
 #include "cluster/map/shape.h"
@@ -65,8 +66,7 @@ void Leader::return_to_first_side() {
     return;
   }
   if (!healthy_since_) healthy_since_ = now;
-  if (now - *healthy_since_ < (was_given ? given_seat_returns_after : seat_returns_after))
-    return;
+  if (now - *healthy_since_ < (was_given ? given_seat_returns_after : seat_returns_after)) return;
   healthy_since_.reset();
   const NodeId heir = map::nodes_of(heirs).front();
   host_.log.info("handing leadership over",

@@ -174,21 +174,24 @@ Status check_copies(const map::Map& map, const map::Template& before, map::Templ
     return set.second.size() == after.copies && !map::is_crowded(map, set.second);
   };
   if (request.force || std::ranges::all_of(placed_as(map, after).sets, is_spread)) return {};
-  return refusal(fmt::format("they would not be on different {}; add such disks to its placement "
-                             "groups first, or use force",
-                             map::are_drives_fault_sets(map) ? "drives" : "nodes and fault sets"));
+  return refusal(
+      fmt::format("they would not be on different {}; add such disks to its placement "
+                  "groups first, or use force",
+                  map::are_drives_fault_sets(map) ? "drives" : "nodes and fault sets"));
 }
 
 // What the caller may not expect of the changed copies.
 void note_copies(Context& context, const map::Template& before, const map::Template& after) {
   if (after.min_copies_next > after.min_copies && after != before)
-    context.note(fmt::format("the minimum for a write rises from {} to {} copies when all {} are "
-                             "complete; 'sp-status --wait healthy' waits for that",
-                             after.min_copies, after.min_copies_next, after.copies));
+    context.note(
+        fmt::format("the minimum for a write rises from {} to {} copies when all {} are "
+                    "complete; 'sp-status --wait healthy' waits for that",
+                    after.min_copies, after.min_copies_next, after.copies));
   if (after.copies < before.copies && after.copies > 1 && after.min_copies == after.copies)
-    context.note(fmt::format("writes need all {} copies, so they wait while a server is stopped; "
-                             "--min-copies {} lets them go on",
-                             after.copies, after.copies - 1));
+    context.note(
+        fmt::format("writes need all {} copies, so they wait while a server is stopped; "
+                    "--min-copies {} lets them go on",
+                    after.copies, after.copies - 1));
 }
 
 Reply templates_list(Context& context) {

@@ -68,9 +68,10 @@ std::vector<std::string> reasons_of_one_server(const map::Map& map) {
     if (const auto volume = map.volumes.find(row.volume); volume != map.volumes.end())
       names.insert(shown_name(map, volume->second));
   if (names.empty()) return {};
-  return {fmt::format("the cluster has one server, so all I/O would wait; in use: {}; stop what "
-                      "uses them, or accept that with --force",
-                      some_of(std::vector(names.begin(), names.end())))};
+  return {
+      fmt::format("the cluster has one server, so all I/O would wait; in use: {}; stop what "
+                  "uses them, or accept that with --force",
+                  some_of(std::vector(names.begin(), names.end())))};
 }
 
 }  // namespace

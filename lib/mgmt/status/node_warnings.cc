@@ -134,8 +134,8 @@ bool has_several_drives(const map::Map& map, const map::Template& row) {
 }
 
 // Writes with one copy are as safe as its disk. Of two copies that is a choice, as else every stop
-// of a server holds up writes; of more it is what was left of an emergency. With one or two servers,
-// SINGLE-POINT tells of that choice.
+// of a server holds up writes; of more it is what was left of an emergency. With one or two
+// servers, SINGLE-POINT tells of that choice.
 void add_lowered_templates(const map::Map& map, Findings& findings) {
   const int servers = std::popcount(map::nodes_with_disks(map));
   for (const auto& [id, group] : map.groups) {

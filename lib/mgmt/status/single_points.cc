@@ -34,12 +34,12 @@ void note_one_server(const map::Map& map, NodeId server, Findings& findings) {
 
 void note_two_servers(const map::Map& map, const std::vector<NodeId>& servers, Findings& findings) {
   findings
-      .note(FindingCode::single_point,
-            fmt::format("nodes {} are the only servers: while one is down, {}",
-                        some_numbers(servers),
-                        writes_with_one_copy(map)
-                            ? "new writes have one copy, and no further failure is survived"
-                            : "writes wait"))
+      .note(
+          FindingCode::single_point,
+          fmt::format("nodes {} are the only servers: while one is down, {}", some_numbers(servers),
+                      writes_with_one_copy(map)
+                          ? "new writes have one copy, and no further failure is survived"
+                          : "writes wait"))
       .of_nodes(servers);
 }
 
@@ -70,11 +70,11 @@ void single_point_warnings(const map::Map& map, Findings& findings) {
   if (is_pair && voters.size() >= voters_for_one_loss) note_two_servers(map, servers, findings);
   const bool has_voters = voters.size() + may_vote.size() >= voters_for_one_loss;
   if (voters.size() < voters_for_one_loss) {
-    Finding& finding =
-        findings.add(has_voters || is_pair ? Severity::warning : Severity::note, FindingCode::single_point,
-                     fmt::format("only {} {} {}, so the loss of one node stops all I/O",
-                                 voters.size() == 1 ? "node" : "nodes", some_numbers(voters),
-                                 voters.size() == 1 ? "votes" : "vote"));
+    Finding& finding = findings.add(
+        has_voters || is_pair ? Severity::warning : Severity::note, FindingCode::single_point,
+        fmt::format("only {} {} {}, so the loss of one node stops all I/O",
+                    voters.size() == 1 ? "node" : "nodes", some_numbers(voters),
+                    voters.size() == 1 ? "votes" : "vote"));
     finding.of_nodes(voters);
     if (has_voters)
       finding.advise(": let three nodes vote, for example with ",

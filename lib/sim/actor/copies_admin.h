@@ -16,7 +16,8 @@ namespace sp::sim {
 
 class CopiesAdmin final : public Actor {
  public:
-  // Without a pause it changes nothing. Lowering may delete the only intact copy of a damaged block.
+  // Without a pause it changes nothing. Lowering may delete the only intact copy of a damaged
+  // block.
   CopiesAdmin(Cluster& cluster, io::Duration pause_mean, bool may_lower);
 
   void start() override;

@@ -1,5 +1,5 @@
-// RoomAdmin: the administrator of a cluster in two rooms. If sp.toml does not name the rooms yet, it
-// converts the cluster at a random moment: the rooms first, then the fourth copy. It also checks
+// RoomAdmin: the administrator of a cluster in two rooms. If sp.toml does not name the rooms yet,
+// it converts the cluster at a random moment: the rooms first, then the fourth copy. It also checks
 // that placement wants two copies of each set in each room.
 //
 // Runs in the world, outside of any host; its requests go through the cluster as everybody's.

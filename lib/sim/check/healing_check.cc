@@ -51,12 +51,12 @@ std::string HealingCheck::look(const map::Map* map) {
     for (const DiskId disk : map->placement_groups.at(row.place_all).disks)
       if (is_healed_in(healed_, disk) && !is_healed_in(before, disk)) begun.insert(disk);
     for (const DiskId disk : begun) {
-      const char* const why = map->cluster.healing_off           ? "healing is turned off"
-                              : map->disk_serves(disk)           ? "it is up"
-                              : is_mass_outage(*map, row, begun, disk) ? "half of the disks are down"
-                              : targets != targets_of_down_
-                                  ? "it has data that no disk has that is up"
-                                  : nullptr;
+      const char* const why =
+          map->cluster.healing_off                 ? "healing is turned off"
+          : map->disk_serves(disk)                 ? "it is up"
+          : is_mass_outage(*map, row, begun, disk) ? "half of the disks are down"
+          : targets != targets_of_down_            ? "it has data that no disk has that is up"
+                                                   : nullptr;
       if (why != nullptr) return fmt::format("healing: disk {} is healed although {}", disk, why);
     }
   }

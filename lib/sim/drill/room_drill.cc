@@ -93,8 +93,8 @@ Result<io::Duration> RoomDrill::strike(Blow blow) {
       const Cluster::ClientProcess* const client = cluster_.holder_of(volume);
       if (client == nullptr) continue;
       io::Duration& time = longest[cluster_.node(client->node).room];
-      time = std::max(time, std::min(cluster_.wait_of(volume).standstill,
-                                     cluster_.world.now() - struck));
+      time = std::max(time,
+                      std::min(cluster_.wait_of(volume).standstill, cluster_.world.now() - struck));
     }
     return cluster_.world.now() - struck > pause_max;
   };

@@ -1,7 +1,7 @@
 // RoomDrill: the loss of a room, or of the links between the rooms, while nothing else is wrong.
-// Random faults excuse a standstill there (sim/check/recoverable.h), and this does not. It judges by
-// the map and by the clients, and uses none of the rules in cluster/map/link_rules.h.
-// The Cluster outlives it. Thread rule: the world's.
+// Random faults excuse a standstill there (sim/check/recoverable.h), and this does not. It judges
+// by the map and by the clients, and uses none of the rules in cluster/map/link_rules.h. The
+// Cluster outlives it. Thread rule: the world's.
 #pragma once
 #include <string>
 #include <vector>

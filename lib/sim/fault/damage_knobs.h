@@ -1,4 +1,5 @@
-// The faults that may leave a copy with wrong or missing blocks, which only another copy can repair.
+// The faults that may leave a copy with wrong or missing blocks, which only another copy can
+// repair.
 #pragma once
 #include <algorithm>
 

@@ -136,14 +136,17 @@ class SchemePlanner {
 
  private:
   bool is_coded() const { return plan_.data_columns != 0; }
-  uint32_t width() const { return is_coded() ? plan_.data_columns + map::parity_columns : site_.copies; }
+  uint32_t width() const {
+    return is_coded() ? plan_.data_columns + map::parity_columns : site_.copies;
+  }
   // Each disk of each of these lists holds as much as one set has data.
   const std::vector<Disks>& holders(const map::PlacementResult& placed) const {
     return is_coded() ? placed.columns : placed.sets;
   }
 
   void place() {
-    plan_.set_count = assumptions_.set_count.value_or(set_count_for(map_.disks.size(), site_.copies));
+    plan_.set_count =
+        assumptions_.set_count.value_or(set_count_for(map_.disks.size(), site_.copies));
     const uint32_t first =
         map::first_set_count_for(map_.disks.size(), site_.copies, map::level_of_splits);
     if (is_coded()) plan_.set_count = std::min(plan_.set_count, map::coded_sets_max);
@@ -326,9 +329,8 @@ uint32_t set_count_for(size_t disk_count, uint32_t copies) {
 Result<std::vector<SchemePlan>> plan_capacity(const Hardware& hardware,
                                               const Assumptions& assumptions) {
   if (hardware.disk_count() < 2)
-    return Error(Code::invalid,
-                 fmt::format("two copies need at least 2 disks, not {}; add drives",
-                             hardware.disk_count()));
+    return Error(Code::invalid, fmt::format("two copies need at least 2 disks, not {}; add drives",
+                                            hardware.disk_count()));
   Site site(hardware);
   std::vector<SchemePlan> plans;
   for (const uint32_t data_columns : {0, 2, 4, 8})

@@ -21,7 +21,8 @@ std::array<Failure, 3> failures() {
 }
 
 std::string name_of(const SchemePlan& plan) {
-  return plan.data_columns == 0 ? fmt::format("{} copies", plan.copies) : map::scheme_text(plan.data_columns);
+  return plan.data_columns == 0 ? fmt::format("{} copies", plan.copies)
+                                : map::scheme_text(plan.data_columns);
 }
 
 std::string word_for(Service service) {

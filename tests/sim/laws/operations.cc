@@ -332,8 +332,9 @@ std::vector<Operation> operations_of_holders() {
 const std::vector<Operation>& operations() {
   static const std::vector<Operation> all = [] {
     std::vector<Operation> rows;
-    for (const auto& part : {operations_on_rows(), operations_on_snapshots(),
-                             operations_that_move(), operations_on_copies(), operations_of_holders()})
+    for (const auto& part :
+         {operations_on_rows(), operations_on_snapshots(), operations_that_move(),
+          operations_on_copies(), operations_of_holders()})
       rows.insert(rows.end(), part.begin(), part.end());
     return rows;
   }();

@@ -141,7 +141,8 @@ const std::vector<Shape>& shapes() {
 Status leave_newest_entry_to_witness(Case& one) {
   Cluster& cluster = one.cluster;
   for (const Cluster::Node& node : cluster.nodes) {
-    if (node.server && node.id != 1) cluster.world.net().set_link(cluster.node(1).ip, node.ip, false);
+    if (node.server && node.id != 1)
+      cluster.world.net().set_link(cluster.node(1).ip, node.ip, false);
   }
   const uint64_t index = cluster.newest_map()->index;
   cluster.management.ask(0, Management::post("PlacementGroupUpdate/spare", "{}"),

@@ -32,7 +32,8 @@ struct CopiesBench : StateBench {
     std::vector<std::string> lines;
     const Value status = data("GET", "SpStatus");
     for (const Value& row : status["warnings"].elements()) {
-      if (row["code"].text_or_empty() == code && row["text"].text_or_empty().find("sp-mgmt") == std::string::npos)
+      if (row["code"].text_or_empty() == code &&
+          row["text"].text_or_empty().find("sp-mgmt") == std::string::npos)
         lines.push_back(row["severity"].text_or_empty() + " " + row["text"].text_or_empty());
     }
     return lines;
@@ -47,18 +48,22 @@ struct CopiesBench : StateBench {
 
 TEST_CASE("the copies of a template change from feature level 12 on") {
   StateBench old;
-  CHECK(mentions(old.call("POST", "VolumeTemplateUpdate/t", R"({"replication":2,"dropCopies":true})"),
-                 "raise-level"));
+  CHECK(
+      mentions(old.call("POST", "VolumeTemplateUpdate/t", R"({"replication":2,"dropCopies":true})"),
+               "raise-level"));
   old.post("VolumeTemplateUpdate/t", R"({"replication":3})");
 }
 
-TEST_CASE_FIXTURE(CopiesBench, "fewer copies need a confirmation, and more copies wait for nothing") {
+TEST_CASE_FIXTURE(CopiesBench,
+                  "fewer copies need a confirmation, and more copies wait for nothing") {
   CHECK(refuses(R"({"replication":2})", "--yes"));
-  CHECK(update(R"({"replication":2,"dryRun":true})")["note"].text_or_empty().starts_with("writes need all 2"));
+  CHECK(update(R"({"replication":2,"dryRun":true})")["note"].text_or_empty().starts_with(
+      "writes need all 2"));
   CHECK(member.row.templates.at("t").copies == 3);
   update(R"({"replication":2,"minCopies":1,"dropCopies":true})");
   come_to_rest();
-  CHECK(update(R"({"replication":3})")["note"].text_or_empty().find("from 1 to 2") != std::string::npos);
+  CHECK(update(R"({"replication":3})")["note"].text_or_empty().find("from 1 to 2") !=
+        std::string::npos);
   update(R"({"replication":3})");
   CHECK(data("GET", "VolumeTemplateDescribe/t")["minCopiesNext"].integer_or_zero() == 2);
   CHECK(finds_only("MIN-COPIES", "note template t needs one copy for a write, and 2 once"));
@@ -85,7 +90,8 @@ TEST_CASE_FIXTURE(CopiesBench, "one server gets a note, and may stop while no vo
   const VolumeId volume = create("v", R"("template":"t","size":4096)");
   CHECK(data("GET", "SpNodeCheckStop/1")["mayStop"].boolean_or_false());
   agree(state::test::reassign(volume, {2}));
-  CHECK(to_json(data("GET", "SpNodeCheckStop/1")["reasons"]).find("in use: v;") != std::string::npos);
+  CHECK(to_json(data("GET", "SpNodeCheckStop/1")["reasons"]).find("in use: v;") !=
+        std::string::npos);
   update(R"({"replication":1,"dropCopies":true})");
   CHECK(finds_only("MIN-COPIES", "warning template t keeps one copy"));
 }

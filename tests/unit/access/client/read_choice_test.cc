@@ -34,7 +34,8 @@ TEST_CASE_FIXTURE(SteadyReader, "read choice: a disk that is as good as the othe
   CHECK_GT(read(1, 10ms, 9ms), 0.99);
 }
 
-TEST_CASE_FIXTURE(SteadyReader, "read choice: the other room has a trial only if the disk is slow") {
+TEST_CASE_FIXTURE(SteadyReader,
+                  "read choice: the other room has a trial only if the disk is slow") {
   CHECK_LT(read(1, 600us, 2600us), 1.0);
   choice = ReadChoice(true);
   CHECK_EQ(read(1, 600us, 2600us), 1.0);

@@ -125,6 +125,24 @@ TEST_CASE("copies: a hybrid template keeps its tail and its head") {
   }
 }
 
+TEST_CASE("copies: three become four in two rooms, and three again without many moves") {
+  Recounted world(4, 64);
+  for (NodeId node = 1; node <= 4; ++node) {
+    map::PutNode put = put_node(node);
+    put.node.room = node <= 2 ? "east" : "west";
+    world.done(put);
+  }
+  world.done(world.to(4, 3));
+  CHECK(world.copies_to_fill() <= 64 + 8);
+  CHECK(world.row().min_copies == 2);
+  world.settle();
+  CHECK((world.least_nodes() == 4 && world.row().min_copies == 3));
+  world.done(world.to(3, 2));
+  CHECK(world.copies_to_fill() <= 4);
+  world.settle();
+  CHECK(world.least_nodes() == 3);
+}
+
 TEST_CASE("copies: after any changes and steps of recovery, no set lacks the copies for a write") {
   for (uint64_t seed = 0; seed < 10; ++seed) {
     io::SeededRandom random(seed);
@@ -155,7 +173,8 @@ TEST_CASE("one server: the disks of one drive are one fault set, until a second 
   CHECK(world.map().groups.at(1).warning.starts_with("too few drives"));
   world.done(map::UpdatePlacementGroup{.name = "ssd", .add = {12, 13}});
   CHECK_EQ(world.map().groups.at(1).warning, "");
-  for (const auto& [id, set] : world.map().sets) CHECK((set.target[0] < 12) != (set.target[1] < 12));
+  for (const auto& [id, set] : world.map().sets)
+    CHECK((set.target[0] < 12) != (set.target[1] < 12));
   world.settle();
   world.done(put_node(2));
   world.done(map::NodeUp{2});
@@ -168,15 +187,16 @@ TEST_CASE("one server: the disks of one drive are one fault set, until a second 
 
 TEST_CASE("one server: after a second has joined, no set keeps three copies on the first") {
   World world(1, 64);
-  world.done(service_up(server(1), 5, {disk(10, server(1)), disk(11, server(1)), disk(12, server(1))}));
+  world.done(
+      service_up(server(1), 5, {disk(10, server(1)), disk(11, server(1)), disk(12, server(1))}));
   world.done(map::UpdatePlacementGroup{.name = "ssd", .add = {12}});
   world.done(put_node(2));
   world.done(map::NodeUp{2});
   world.done(service_up(server(2), 2, {disk(20, server(2)), disk(21, server(2))}));
   world.done(map::UpdatePlacementGroup{.name = "ssd", .add = {20, 21}});
   const auto has_set_on_first = [&world] {
-    return std::ranges::any_of(world.map().sets,
-                               [](const auto& set) { return std::ranges::max(set.second.target) < 20; });
+    return std::ranges::any_of(
+        world.map().sets, [](const auto& set) { return std::ranges::max(set.second.target) < 20; });
   };
   world.done(map::RaiseFeatureLevel{map::level_of_small_clusters - 1});
   REQUIRE(has_set_on_first());

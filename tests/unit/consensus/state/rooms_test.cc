@@ -150,7 +150,9 @@ TEST_CASE("rooms: no plan moves a copy to the other one") {
   world.refused(map::RetargetSets{{{{1, 0}, before, after}}}, Code::refused, "not in the room");
   map::BalanceRequest request;
   for (const auto& [id, disk] : world.map().disks)
-    request.disks[id] = {.used = id == 10 ? 800'000U : id / 10 % 2 == 1 ? 600'000U : 0U,
+    request.disks[id] = {.used = id == 10           ? 800'000U
+                                 : id / 10 % 2 == 1 ? 600'000U
+                                                    : 0U,
                          .capacity = 1'000'000};
   for (const auto& [id, set] : world.map().sets) request.sets[id] = 10'000;
   const map::BalancePlan plan = map::plan_balance(world.map(), request);
