@@ -76,4 +76,15 @@ void release_places(std::vector<HeldPlace>& places, std::vector<int>& surplus, i
   }
 }
 
+uint32_t repetitions(const std::vector<std::vector<DiskId>>& sets) {
+  const auto alike = [](const auto& a, const auto& b) {
+    return std::is_permutation(a.begin(), a.end(), b.begin(), b.end());
+  };
+  uint32_t times = 1;
+  for (auto period = std::ssize(sets); period > 0 && period % 2 == 0; period /= 2, times *= 2)
+    if (!std::equal(sets.begin(), sets.begin() + period / 2, sets.begin() + period / 2, alike))
+      break;
+  return times;
+}
+
 }  // namespace sp::map

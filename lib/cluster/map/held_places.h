@@ -1,8 +1,10 @@
 // The copies of a current placement, and the order in which their disks keep them
-// (map/placement.h). Pure values. Disks are indices of candidates here, not ids.
+// (map/placement.h). Pure values. The disk of a place is the index of a candidate, not an id.
 #pragma once
 #include <cstdint>
 #include <vector>
+
+#include "platform/base/ids.h"
 
 namespace sp::map {
 
@@ -24,5 +26,8 @@ void sort_places(std::vector<HeldPlace>& places);
 // the sets whose partners it has in other sets too, which parts the halves of a split set.
 // `places` are in the order of their sets.
 void release_places(std::vector<HeldPlace>& places, std::vector<int>& surplus, int copies);
+
+// How often a placement repeats itself: 2 after a doubling, until something moves.
+uint32_t repetitions(const std::vector<std::vector<DiskId>>& sets);
 
 }  // namespace sp::map

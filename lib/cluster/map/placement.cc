@@ -91,7 +91,6 @@ class Placer {
   std::vector<int> primary_quotas() const;
   void choose_primaries();
   bool shift_primary(int over);
-  uint32_t repetitions() const;
   std::string warning() const;
   uint64_t seed(uint32_t set) const { return mix64(uint64_t{request_.group} << 32 | set); }
   uint64_t hash(uint32_t set, int disk) const { return mix64(seed(set) ^ candidates_[disk].id); }
@@ -725,19 +724,6 @@ std::string Placer::warning() const {
   return {};
 }
 
-// How often the current placement repeats itself: 2 after a doubling, until something moves.
-uint32_t Placer::repetitions() const {
-  const auto& sets = request_.current;
-  const auto alike = [](const auto& a, const auto& b) {
-    return std::is_permutation(a.begin(), a.end(), b.begin(), b.end());
-  };
-  uint32_t times = 1;
-  for (auto period = std::ssize(sets); period > 0 && period % 2 == 0; period /= 2, times *= 2)
-    if (!std::equal(sets.begin(), sets.begin() + period / 2, sets.begin() + period / 2, alike))
-      break;
-  return times;
-}
-
 bool Placer::follows_weights() {
   collect();
   limit_fault_sets();
@@ -745,7 +731,7 @@ bool Placer::follows_weights() {
     if (c.disks.empty()) continue;  // no set has a copy at its positions
     if (request_.wide) {
       const uint64_t places = uint64_t{request_.set_count} * c.positions.size();
-      if (!is_rounded_share(c.share, places, c.held, repetitions())) return false;
+      if (!is_rounded_share(c.share, places, c.held, repetitions(request_.current))) return false;
       continue;
     }
     set_quotas(c);
