@@ -20,7 +20,7 @@ using namespace sp;
 namespace {
 
 struct Values {
-  std::string node, name, address, fault_set, voting, level, server;
+  std::string node, name, address, fault_set, room, voting, level, server;
   bool no_vote = false, force = false;
   cli::Confirmation confirmation;
   bool no_healing = false, no_splitting = false;
@@ -28,7 +28,7 @@ struct Values {
 
 int add_node(cli::Remote& remote, const Values& v) {
   const auto id = static_cast<NodeId>(*parse_number(v.node, limits::nodes_max));
-  return remote.change(api::SpNodeAdd{id, v.name, v.address, v.fault_set, !v.no_vote},
+  return remote.change(api::SpNodeAdd{id, v.name, v.address, v.fault_set, !v.no_vote, v.room},
                        fmt::format("node {} added", v.node));
 }
 
@@ -79,6 +79,7 @@ int main(int argc, char** argv) {
       .argument("ADDRESS", v.address, "Address of the node's beacon, as ADDRESS:PORT.")
       .text("--fault-set", "NAME", v.fault_set,
             "Fault set of the node: a name for nodes that may fail together, such as a rack.")
+      .text("--room", "NAME", v.room, "Room of the node, in a cluster with two rooms.")
       .flag("--no-vote", v.no_vote, "Add the node without a vote in the quorum.");
   adding.check([&] { return is_number("NODE", v.node, limits::nodes_max); });
   adding.run([&] { return add_node(remote, v); });

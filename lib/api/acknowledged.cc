@@ -20,7 +20,8 @@ constexpr FindingCode standing_codes[] = {
     FindingCode::disk_drained,  FindingCode::scrub_late,   FindingCode::drive_worn,
     FindingCode::drive_failing, FindingCode::drive_hot,    FindingCode::min_copies,
     FindingCode::placement,     FindingCode::target_alone, FindingCode::member_unreachable,
-    FindingCode::journal,       FindingCode::single_point, FindingCode::copies_crowded};
+    FindingCode::journal,       FindingCode::single_point, FindingCode::copies_crowded,
+    FindingCode::room_setup};
 
 bool may_stand(const Finding& finding) {
   return finding.severity == Severity::warning &&

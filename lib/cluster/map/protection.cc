@@ -7,6 +7,7 @@
 
 #include "cluster/map/encryption_rules.h"
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/rooms.h"
 
 namespace sp::map {
 
@@ -65,6 +66,8 @@ std::string weakening(const Protection& from, const Protection& to) {
   else if (to.min_copies < from.min_copies)
     losses.push_back(fmt::format("a minimum of {} instead of {} copies for a write", to.min_copies,
                                  from.min_copies));
+  if (spans_rooms(from.copies) && !spans_rooms(to.copies))
+    losses.emplace_back("no protection against the loss of a room");
   if (from.is_encrypted && !to.is_encrypted)
     losses.emplace_back("disks that store clear text, because they are not fully encrypted");
   return fmt::format("{}", fmt::join(losses, ", and "));

@@ -5,6 +5,7 @@
 
 #include "cluster/map/reach.h"
 #include "cluster/map/remote_export_rules.h"
+#include "cluster/map/rooms.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/client_id.h"
 
@@ -14,14 +15,21 @@ namespace {
 
 class Check {
  public:
-  Check(const Map& map, NodeId node, int64_t now_ms, const StopLimits& limits)
+  // Of the room, unless that is empty.
+  Check(const Map& map, NodeId node, std::string_view room, int64_t now_ms,
+        const StopLimits& limits)
       : map_(map), node_(node), limits_(limits) {
+    result_.room = room;
+    for (const auto& [id, row] : map.nodes)
+      if (stops(id)) result_.nodes.push_back(id);
     for (const auto& [id, row] : map.maintenance)
-      if (id != node && is_in_maintenance(row, now_ms)) result_.in_maintenance.push_back(id);
+      if (!stops(id) && is_in_maintenance(row, now_ms)) result_.in_maintenance.push_back(id);
+    is_with_room_ = !room.empty() || is_room_in_maintenance(map, room_of_node(map, node), now_ms);
   }
 
   StopCheck run() {
-    result_.is_down = !map_.nodes.at(node_).up;
+    result_.is_down =
+        std::ranges::none_of(result_.nodes, [this](NodeId id) { return map_.nodes.at(id).up; });
     look_at_voters();
     std::set<GroupId> in_use;
     for (const auto& [id, volume] : map_.volumes) in_use.insert(volume.group);
@@ -30,13 +38,13 @@ class Check {
     for (const auto& [id, coding] : map_.codings)
       if (in_use.contains(id)) look_at_bands(coding);
     for (const auto& [key, row] : map_.attachments) {
-      const bool there = map_.service_of(row.client).node == node_;
+      const bool there = stops(map_.service_of(row.client).node);
       const bool named = std::find(result_.attached.begin(), result_.attached.end(), row.volume) !=
                          result_.attached.end();
       if (there && !named && !passes_on(row)) result_.attached.push_back(row.volume);
     }
     for (const auto& [key, row] : map_.remote_exports) {
-      const bool there = service_of_client(owner_of(map_, key)).node == node_;
+      const bool there = stops(service_of_client(owner_of(map_, key)).node);
       if (there && row.serial == 0 && !has_other_service(key)) result_.attached.push_back(key);
     }
     look_at_management();
@@ -44,12 +52,15 @@ class Check {
   }
 
  private:
+  bool stops(NodeId node) const {
+    return result_.room.empty() ? node == node_ : room_of_node(map_, node) == result_.room;
+  }
   bool in_maintenance(NodeId node) const {
     return std::binary_search(result_.in_maintenance.begin(), result_.in_maintenance.end(), node);
   }
   bool stays(NodeId node) const {
     const auto row = map_.nodes.find(node);
-    return node != node_ && row != map_.nodes.end() && row->second.up && !in_maintenance(node);
+    return !stops(node) && row != map_.nodes.end() && row->second.up && !in_maintenance(node);
   }
   NodeId node_of(DiskId disk) const {
     const auto row = map_.disks.find(disk);
@@ -82,10 +93,11 @@ class Check {
       ++result_.voters;
       if (stays(id))
         ++result_.voters_left;
-      else if (id != node_)
+      else if (stops(id))
+        result_.votes = true;
+      else
         result_.voters_away.push_back(id);
     }
-    result_.votes = map_.nodes.at(node_).voting;
     result_.voters_needed = result_.voters / 2 + 1 + limits_.voters_spare;
   }
 
@@ -93,7 +105,9 @@ class Check {
     StopCheck::Hanging found;
     found.template_name = group.template_name;
     found.copies = group.copies;
-    const uint32_t away_max = std::min<uint32_t>(limits_.copies_away_max, group.copies);
+    const uint32_t of_room = is_with_room_ && spans_rooms(group.copies) ? copies_per_room : 0;
+    const uint32_t away_max =
+        std::min<uint32_t>(std::max(limits_.copies_away_max, of_room), group.copies);
     const uint32_t least = limits_.copies_min == 0 ? group.min_copies : limits_.copies_min;
     found.needed = std::max({least, group.copies - away_max, 1u});
     found.always = found.needed >= group.copies;
@@ -106,7 +120,7 @@ class Check {
   }
 
   void look_at_set(const DiskSet& set, StopCheck::Hanging& found, std::set<DiskId>& away) {
-    const auto there = [this](DiskId disk) { return node_of(disk) == node_ && serves(disk); };
+    const auto there = [this](DiskId disk) { return stops(node_of(disk)) && serves(disk); };
     const bool concerned = std::any_of(set.acting.begin(), set.acting.end(), there) ||
                            std::any_of(set.recovering.begin(), set.recovering.end(), there);
     const auto left = std::count_if(set.acting.begin(), set.acting.end(), [this](DiskId disk) {
@@ -116,7 +130,7 @@ class Check {
     found.sets.push_back(set.id);
     found.recovering += set.recovering.empty() ? 0 : 1;
     for (const DiskId disk : set.target)
-      if (node_of(disk) != node_ && (!serves(disk) || !stays(node_of(disk)))) away.insert(disk);
+      if (!stops(node_of(disk)) && (!serves(disk) || !stays(node_of(disk)))) away.insert(disk);
   }
   bool serves(DiskId disk) const { return map_.disk_serves(disk); }
 
@@ -136,7 +150,7 @@ class Check {
   void look_at_band(const Band& band, StopCheck::HangingBands& found, std::set<DiskId>& away) {
     uint32_t here = 0, left = 0;
     for (const DiskId disk : band.columns) {
-      here += serves(disk) && node_of(disk) == node_ ? 1 : 0;
+      here += serves(disk) && stops(node_of(disk)) ? 1 : 0;
       left += serves(disk) && stays(node_of(disk)) ? 1 : 0;
     }
     if (here == 0 || left >= found.needed) return;
@@ -144,22 +158,23 @@ class Check {
     found.filling += band.columns != band.wanted ? 1 : 0;
     found.crowded += here > 1 ? 1 : 0;
     for (const DiskId disk : band.columns)
-      if (disk != 0 && node_of(disk) != node_ && (!serves(disk) || !stays(node_of(disk))))
+      if (disk != 0 && !stops(node_of(disk)) && (!serves(disk) || !stays(node_of(disk))))
         away.insert(disk);
   }
 
   void look_at_management() {
     bool here = false, elsewhere = false;
     for (const auto& [id, row] : map_.services)
-      if (id.kind == ServiceKind::mgmt && row.up) (id.node == node_ ? here : elsewhere) = true;
+      if (id.kind == ServiceKind::mgmt && row.up) (stops(id.node) ? here : elsewhere) = true;
     const auto& active = map_.cluster.active_mgmt;
     result_.management_ends = here && !elsewhere;
-    result_.management_passes_on = elsewhere && active && active->node == node_;
+    result_.management_passes_on = elsewhere && active && stops(active->node);
   }
 
   const Map& map_;
   const NodeId node_;
   const StopLimits& limits_;
+  bool is_with_room_ = false;  // all of a room may be stopped
   StopCheck result_;
   std::map<std::string, bool> has_other_service_;  // by target group; "": the shares
 };
@@ -167,7 +182,20 @@ class Check {
 }  // namespace
 
 StopCheck check_stop(const Map& map, NodeId node, int64_t now_ms, const StopLimits& limits) {
-  return Check(map, node, now_ms, limits).run();
+  return Check(map, node, "", now_ms, limits).run();
+}
+
+StopCheck check_room_stop(const Map& map, std::string_view room, int64_t now_ms) {
+  return Check(map, 0, room, now_ms, {}).run();
+}
+
+bool is_room_in_maintenance(const Map& map, std::string_view room, int64_t now_ms) {
+  if (room.empty() || nodes_in(map, room) == 0) return false;
+  return std::ranges::all_of(map.nodes, [&](const auto& node) {
+    const auto row = map.maintenance.find(node.first);
+    return node.second.room != room ||
+           (row != map.maintenance.end() && is_in_maintenance(row->second, now_ms));
+  });
 }
 
 }  // namespace sp::map

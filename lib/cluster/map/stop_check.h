@@ -6,6 +6,8 @@
 // left with fewer complete copies than it needs. Copies that are still being filled do not count,
 // so while a set recovers the answer is not yet. A band (map/coding.h) hangs on the node when fewer
 // than k of its columns would be left, or more would be away than copies of a set may be.
+//
+// A whole room (map/rooms.h) is judged like one node, but may take both of its copies away.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -45,6 +47,8 @@ struct StopCheck {
     uint32_t crowded = 0;           // of them: the node has more than one of their columns
     std::vector<DiskId> away;       // other disks that they miss
   };
+  std::vector<NodeId> nodes;  // that are to stop
+  std::string room;           // not empty: they are all nodes of this room
   std::vector<Hanging> hanging;
   std::vector<HangingBands> hanging_bands;
   bool votes = false;
@@ -62,5 +66,9 @@ struct StopCheck {
 
 // The node is known.
 StopCheck check_stop(const Map& map, NodeId node, int64_t now_ms, const StopLimits& limits = {});
+// The room has a node.
+StopCheck check_room_stop(const Map& map, std::string_view room, int64_t now_ms);
+// The room has nodes, and all of them are.
+bool is_room_in_maintenance(const Map& map, std::string_view room, int64_t now_ms);
 
 }  // namespace sp::map

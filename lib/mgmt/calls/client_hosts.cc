@@ -45,7 +45,7 @@ void put_client_host(Json& json, const map::Map& map, const map::ClientHost& row
   json.put_number("attached", attached).put("version", has_run ? found->second.version : "");
   json.put("key", key_state(key_row)).put("fingerprint", key ? key->fingerprint() : "");
   json.put_boolean("usesOtherMembers", map::uses_other_members(map, row.id));
-  json.end_object();
+  json.put("room", row.room).end_object();
 }
 
 std::map<ClientId, uint64_t> attachments_by_client(const map::Map& map) {
@@ -79,8 +79,14 @@ Reply invite_host(Context& context, map::Command command, std::string name, int6
 Reply client_host_add(Context& context, SpHostAdd request) {
   SP_CHECK(check_keys_of_nodes(context.map()));
   const map::AddHost add{request.id, request.name, request.public_key,
-                         ticket_end_ms(context, request.valid_s)};
+                         ticket_end_ms(context, request.valid_s), request.room};
   return invite_host(context, add, add.name, add.until_ms);
+}
+
+Reply client_host_set_room(Context& context, SpHostSetRoom request, Fields& faults) {
+  SP_TRY(const map::ClientHost* row, client_host_named(context.map(), request.host));
+  SP_CHECK(faults.finish());
+  return context.commit(map::SetHostRoom{row->id, request.room});
 }
 
 Reply client_host_invite(Context& context, SpHostInvite request, Fields& faults) {
@@ -114,6 +120,7 @@ CallRows client_host_calls() {
       {{"GET", "SpHostDescribe/{host}", "Show one host that is no node.", needs(Role::viewer)},
        client_host_describe},
       client_host_add,
+      client_host_set_room,
       client_host_invite,
       {{"POST", "SpHostRotateKey/{host}", "Tell a host to replace its key.", needs(Role::admin)},
        client_host_rotate_key},

@@ -8,6 +8,7 @@
 #include "api/findings.h"
 #include "cluster/map/band_rules.h"
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/rooms.h"
 #include "mgmt/calls/arguments.h"
 #include "mgmt/requests/space_check.h"
 
@@ -41,8 +42,9 @@ Status check_fault_sets(const map::Map& map, const Leaving& leaving, const Rearr
   const auto refusal = [&map](SetId id, const char* what) {
     return Error(
         Code::refused,
-        fmt::format("the other disks cannot keep the {} of template {} in different fault sets",
-                    what, map.groups.at(id.group).template_name));
+        fmt::format("the other disks cannot keep the {} of template {} in different fault sets{}",
+                    what, map.groups.at(id.group).template_name,
+                    map::spans_rooms(map.groups.at(id.group).copies) ? ", two in each room" : ""));
   };
   const auto uses_one = [&](const std::vector<DiskId>& disks) {
     return std::ranges::any_of(disks, [&](DiskId disk) { return leaving.contains(disk); });

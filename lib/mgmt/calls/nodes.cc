@@ -58,13 +58,14 @@ Reply nodes_list(Context& context) {
     const bool planned = care != map.maintenance.end();
     json.put_number("maintenanceUntil",
                     planned ? static_cast<uint64_t>(care->second.until_ms / 1000) : 0);
-    json.put("maintenance", planned ? care->second.description : "").end_object();
+    json.put("maintenance", planned ? care->second.description : "");
+    json.put("room", node.room).end_object();
   }
   for (const auto& [id, node] : map.removed_nodes) {
     json.key(std::to_string(id)).begin_object().put_number("id", id).put("name", node.name);
     json.put("address", node.address).put("faultSet", "");
     json.put_boolean("voting", false).put("status", "removed");
-    json.put_number("maintenanceUntil", 0).put("maintenance", "").end_object();
+    json.put_number("maintenanceUntil", 0).put("maintenance", "").put("room", "").end_object();
   }
   json.end_object();
   return json.take();
@@ -76,6 +77,7 @@ Reply node_add(Context& context, SpNodeAdd request, Fields& faults) {
   add.node.name = request.name;
   add.node.address = request.address;
   add.node.fault_set = request.fault_set;
+  add.node.room = request.room;
   add.node.voting = request.voting.value_or(true);
   if (auto address = io::Address::parse(add.node.address); !address.ok())
     faults.fault("address: " + address.error().message());

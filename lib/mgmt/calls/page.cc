@@ -60,6 +60,7 @@ Reply layout(Context& context) {
     const auto beacon = io::Address::parse(node.address);
     json.put("address", beacon.ok() ? beacon->host : "");
     json.put_boolean("up", node.up).put_boolean("voting", node.voting);
+    if (!node.room.empty()) json.put("room", node.room);
     if (const auto work = map.maintenance.find(id); work != map.maintenance.end())
       json.put("maintenance", work->second.description);
     if (const auto mgmt = map.services.find({ServiceKind::mgmt, id, 1});

@@ -38,7 +38,7 @@ std::optional<map::HealDisks> fitting_command(Core& core, const HealingVerdict& 
                                               const Reports& reports, const Usage& usage) {
   const map::Map& map = core.map();
   HealingWatch& watch = core.shared<HealingWatch>();
-  auto& misfit = undo ? watch.of_back : watch.of_down[verdict.group];
+  auto& misfit = undo ? watch.of_back : watch.of_down[verdict.scope()];
   misfit = {verdict.disks, std::nullopt};
   for (const std::vector<DiskId>& disks : choices_of(map, verdict)) {
     if (!undo && map::obstacle_to_healing(map, disks, core.time_ms(), verdict.group)) continue;
@@ -87,7 +87,7 @@ Task<> heal_if_due(Job& job, HealingRetry& heal_retry, HealingRetry& undo_retry)
     // The pause after one template's obstacle does not hold for a new failure.
     const auto is_new = [&tried =
                              core.shared<HealingWatch>().tried](const HealingVerdict& verdict) {
-      return std::exchange(tried[verdict.group], verdict.disks) != verdict.disks;
+      return std::exchange(tried[verdict.scope()], verdict.disks) != verdict.disks;
     };
     if (std::ranges::any_of(verdicts, is_new)) heal_retry = {};
     if (verdicts.empty()) job.report({});

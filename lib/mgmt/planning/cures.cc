@@ -36,6 +36,19 @@ api::Cure let_vote(NodeId node) {
                  api::SpNodeSetVoting{std::to_string(node), true});
 }
 
+api::Cure take_vote(NodeId node) {
+  return cure_by(Kind::choice, fmt::format("sp-node voting {} no", node),
+                 api::SpNodeSetVoting{std::to_string(node), false});
+}
+
+api::Cure keep_copies(const std::string& template_name, uint64_t copies) {
+  api::VolumeTemplateUpdate update{template_name};
+  update.settings.copies = copies;
+  return cure_by(Kind::choice,
+                 fmt::format("sp-template update {} --copies {}", template_name, copies),
+                 std::move(update));
+}
+
 api::Cure accept_outdated() { return {Kind::loss, "sp-disk accept-outdated", "SpOutdatedAccept"}; }
 
 // The command also forgets the disk.

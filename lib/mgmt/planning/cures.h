@@ -9,6 +9,8 @@ namespace sp::mgmt::cures {
 api::Cure retest(DiskId disk);
 api::Cure use_journal(DiskId disk, const std::string& path);
 api::Cure let_vote(NodeId node);
+api::Cure take_vote(NodeId node);
+api::Cure keep_copies(const std::string& template_name, uint64_t copies);
 
 api::Cure accept_outdated();
 api::Cure accept_loss(DiskId disk);

@@ -7,6 +7,8 @@
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/rooms.h"
+#include "cluster/map/stop_check.h"
 #include "mgmt/planning/forecast.h"
 #include "mgmt/planning/planned_warnings.h"
 #include "platform/base/planted.h"
@@ -59,7 +61,9 @@ std::string why_not_spread(const map::Map& map, const map::HealDisks& command,
     const auto placed = change.sets.find(id);
     why = map::why_not_healed_to(map, id.group, disks, before,
                                  placed == change.sets.end() ? before : placed->second);
-    if (!why.empty()) return why + advice_for_lost_home(map, id.group);
+    if (why.empty()) continue;
+    if (map::spans_rooms(map.groups.at(id.group).copies)) why += in_room_of(map, disks.front());
+    return why + advice_for_lost_home(map, id.group);
   }
   for (const auto& [id, after] : change.columns) {
     why = map::why_not_healed_to(map, id.group, disks, map.bands.at(id).wanted, after);
@@ -108,9 +112,38 @@ int64_t spare_disks(const map::Map& map, GroupId group) {
   return least;
 }
 
-HealingVerdict judge_group(const map::Map& map, const HealingWatch& watch, io::Instant now,
-                           int64_t now_ms, GroupId group) {
-  HealingVerdict verdict{.group = group, .disks = map::disks_to_heal(map, group)};
+// The disks to heal, as verdicts that are not judged yet.
+std::vector<HealingVerdict> scopes_of(const map::Map& map, GroupId group) {
+  const bool by_room = map::spans_rooms(map.groups.at(group).copies);
+  std::map<std::string_view, std::vector<DiskId>> disks;
+  for (const DiskId disk : map::disks_to_heal(map, group))
+    disks[by_room ? map::room_of_disk(map, disk) : std::string_view()].push_back(disk);
+  std::vector<HealingVerdict> scopes;
+  scopes.reserve(disks.size());
+  for (auto& [room, own] : disks)
+    scopes.push_back({.group = group, .room = std::string(room), .disks = std::move(own)});
+  return scopes;
+}
+
+// If all of the room is away, that says more than the count of its fault sets.
+std::optional<map::Obstacle> obstacle_in_scope(const map::Map& map, const HealingVerdict& scope,
+                                               int64_t now_ms) {
+  auto obstacle = map::obstacle_to_healing(map, scope.disks, now_ms, scope.group);
+  if (scope.room.empty() || (obstacle && obstacle->kind < map::Hindrance::fault_sets))
+    return obstacle;
+  if (map::is_room_in_maintenance(map, scope.room, now_ms))
+    return map::Obstacle{map::Hindrance::maintenance, "room " + scope.room + " is in maintenance"};
+  const auto serves_there = [&](const auto& disk) {
+    return map.disk_serves(disk.first) && map::room_of_disk(map, disk.first) == scope.room;
+  };
+  if (std::ranges::any_of(map.disks, serves_there)) return obstacle;
+  return map::Obstacle{map::Hindrance::fault_sets,
+                       "room " + scope.room + " is down, and copies never leave their room"};
+}
+
+HealingVerdict judge_scope(const map::Map& map, const HealingWatch& watch, io::Instant now,
+                           int64_t now_ms, HealingVerdict verdict) {
+  const GroupId group = verdict.group;
   std::vector<DiskId> due;
   DiskId last = 0;
   for (const DiskId disk : verdict.disks) {
@@ -129,9 +162,9 @@ HealingVerdict judge_group(const map::Map& map, const HealingWatch& watch, io::I
     verdict.left = {};
     last = 0;
   }
-  verdict.obstacle = map::obstacle_to_healing(map, verdict.disks, now_ms, group);
+  verdict.obstacle = obstacle_in_scope(map, verdict, now_ms);
   if (verdict.obstacle) return verdict;
-  const auto misfit = watch.of_down.find(group);
+  const auto misfit = watch.of_down.find(verdict.scope());
   if (last != 0)
     verdict.obstacle = {map::Hindrance::delay, fmt::format("disk {} has {} left to return", last,
                                                            whole_seconds_text(verdict.left))};
@@ -179,14 +212,14 @@ std::vector<HealingVerdict> judge_templates(const map::Map& map, const HealingWa
                                             io::Instant now, int64_t now_ms) {
   if (map::disks_to_heal(map).empty()) return {};
   if (SP_PLANTED_BUG(heal_waits_for_other_templates))
-    return {judge_group(map, watch, now, now_ms, 0)};
+    return {judge_scope(map, watch, now, now_ms, {.disks = map::disks_to_heal(map)})};
   std::set<std::pair<int64_t, GroupId>> order;
   for (const auto& [name, row] : map.templates)
     order.emplace(spare_disks(map, row.group), row.group);
   std::vector<HealingVerdict> verdicts;
   for (const auto& [spare, group] : order)
-    if (auto verdict = judge_group(map, watch, now, now_ms, group); !verdict.disks.empty())
-      verdicts.push_back(std::move(verdict));
+    for (HealingVerdict& scope : scopes_of(map, group))
+      verdicts.push_back(judge_scope(map, watch, now, now_ms, std::move(scope)));
   return verdicts;
 }
 

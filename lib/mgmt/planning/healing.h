@@ -20,6 +20,10 @@ namespace sp::mgmt {
 
 struct Usage;
 
+// What is healed by itself: a template, or one room of a template that spans rooms. Copies never
+// leave their room, so disks that are down in one room are no reason to wait in the other.
+using HealingScope = std::pair<GroupId, std::string>;
+
 // What one management service has seen of the disks.
 struct HealingWatch {
   struct Down {
@@ -33,9 +37,9 @@ struct HealingWatch {
   };
   std::map<DiskId, Down> down;         // map::disks_to_heal(), until they have caught up
   std::map<DiskId, io::Instant> back;  // healed disks that serve, and since when
-  std::map<GroupId, Misfit> of_down;
+  std::map<HealingScope, Misfit> of_down;
   Misfit of_back;
-  std::map<GroupId, std::vector<DiskId>> tried;  // the disks that were due last
+  std::map<HealingScope, std::vector<DiskId>> tried;  // the disks that were due last
   uint32_t incarnation = 0;
 
   // To be called with a current map, at least once a second while is_idle() is false.
@@ -47,17 +51,19 @@ struct HealingWatch {
 
 struct HealingVerdict {
   GroupId group = 0;                      // as in HealDisks
+  std::string room{};                     // of the disks, if the group spans rooms
   std::vector<DiskId> disks;              // empty: there is nothing to do
   std::optional<map::Obstacle> obstacle;  // nothing: HealDisks may be proposed, if it fits
   io::Duration longest{};                 // for which one of the disks is down, or back
   io::Duration left{};                    // of the delay
+  HealingScope scope() const { return {group, room}; }
   // The obstacle is none, or one that misfit_of() has found and that may have gone since.
   bool is_due() const {
     return !disks.empty() && !(obstacle && obstacle->kind <= map::Hindrance::delay);
   }
 };
 
-// One for each template with disks that are down, the most endangered first.
+// One for each HealingScope with disks that are down, the most endangered first.
 // `now_ms`: the time of the cluster, for maintenance.
 std::vector<HealingVerdict> judge_templates(const map::Map& map, const HealingWatch& watch,
                                             io::Instant now, int64_t now_ms);

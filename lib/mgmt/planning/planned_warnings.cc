@@ -8,6 +8,7 @@
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/heal_rules.h"
+#include "cluster/map/rooms.h"
 #include "cluster/map/stop_check.h"
 #include "mgmt/planning/cures.h"
 #include "platform/base/limits.h"
@@ -42,13 +43,20 @@ bool lacks_something(const map::Map& map, NodeId node) {
 }
 
 void add_maintenance(const map::Map& map, int64_t now_ms, Findings& findings) {
+  std::vector<std::pair<std::string, std::vector<NodeId>>> notes;  // one for all nodes of a room
   for (const auto& [id, row] : map.maintenance) {
     const std::string why = row.description.empty() ? "" : ", " + row.description;
-    if (map::is_in_maintenance(row, now_ms))
-      findings
-          .note(FindingCode::maintenance, fmt::format("node {} is in maintenance until {}{}", id,
-                                                      time_text(row.until_ms), why))
-          .of_node(id);
+    if (map::is_in_maintenance(row, now_ms)) {
+      const std::string_view room = map::room_of_node(map, id);
+      const std::string text = fmt::format(
+          "{} is in maintenance until {}{}",
+          map::is_room_in_maintenance(map, room, now_ms) ? fmt::format("room {}", room)
+                                                         : fmt::format("node {}", id),
+          time_text(row.until_ms), why);
+      const auto same = std::ranges::find_if(notes, [&](auto& note) { return note.first == text; });
+      (same == notes.end() ? notes.emplace_back(text, std::vector<NodeId>()) : *same)
+          .second.push_back(id);
+    }
     else if (now_ms - row.until_ms < overdue_told_ms && lacks_something(map, id))
       findings
           .warn(FindingCode::maintenance,
@@ -56,6 +64,7 @@ void add_maintenance(const map::Map& map, int64_t now_ms, Findings& findings) {
                             time_text(row.until_ms), why))
           .of_node(id);
   }
+  for (const auto& [text, nodes] : notes) findings.note(FindingCode::maintenance, text).of_nodes(nodes);
 }
 
 std::string sets_and_columns(uint64_t sets, uint64_t columns) {
@@ -65,6 +74,11 @@ std::string sets_and_columns(uint64_t sets, uint64_t columns) {
 }
 
 }  // namespace
+
+std::string in_room_of(const map::Map& map, DiskId disk) {
+  const std::string_view room = map::room_of_disk(map, disk);
+  return room.empty() || !map::has_group_in_rooms(map) ? "" : fmt::format(" in room {}", room);
+}
 
 bool is_expected_down(const map::Map& map, NodeId node, int64_t now_ms) {
   const auto row = map.maintenance.find(node);
@@ -162,8 +176,9 @@ void planned_warnings(const map::Map& map, const std::vector<member::ServiceRepo
       findings
           .warn(FindingCode::disk_drained,
                 fmt::format("{} is being drained, and {} have nowhere to go: add "
-                            "disks of another fault set",
-                            who, sets_and_columns(left.stuck, left.columns_stuck)))
+                            "disks of another fault set{}",
+                            who, sets_and_columns(left.stuck, left.columns_stuck),
+                            in_room_of(map, id)))
           .of_disk(id);
     else
       findings

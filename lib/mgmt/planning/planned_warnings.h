@@ -13,6 +13,9 @@ namespace sp::mgmt {
 void planned_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                       int64_t now_ms, Findings& findings);
 
+// " in room east", for advice about copies that cannot leave the room of the disk. Otherwise empty.
+std::string in_room_of(const map::Map& map, DiskId disk);
+
 // Whether nobody is surprised that the node is down, nor what is there: that is said once, by
 // planned_warnings.
 bool is_expected_down(const map::Map& map, NodeId node, int64_t now_ms);

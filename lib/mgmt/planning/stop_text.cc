@@ -8,6 +8,7 @@
 #include "api/findings.h"
 #include "cluster/map/encryption_rules.h"
 #include "cluster/map/remote_export_rules.h"
+#include "cluster/map/rooms.h"
 #include "mgmt/planning/forms.h"
 #include "mgmt/planning/views.h"
 
@@ -22,7 +23,7 @@ std::string listed(const Ids& ids) {
   return some_of(names, 8);
 }
 
-std::string text_of(const map::Map& map, const map::StopCheck::Hanging& hanging) {
+std::string text_of(const map::Map& map, const map::StopCheck::Hanging& hanging, bool of_room) {
   const std::vector<std::string> volumes = volumes_on(map, hanging.sets);
   std::string text =
       fmt::format("{} disk sets of template {}", hanging.sets.size(), hanging.template_name);
@@ -32,6 +33,10 @@ std::string text_of(const map::Map& map, const map::StopCheck::Hanging& hanging)
     text += fmt::format(", as disk{} {} {} offline or not complete",
                         hanging.away.size() == 1 ? "" : "s", listed(hanging.away),
                         hanging.away.size() == 1 ? "is" : "are");
+  if (of_room && !map::spans_rooms(hanging.copies))
+    return text + "; only a template with four copies keeps two in each room";
+  if (of_room && hanging.needed > map::copies_per_room)
+    return text + "; lower --min-copies of the template to 2, or accept that with --force";
   if (hanging.always)
     return text + fmt::format(
                       ": they keep {}, so any node that stops makes writes wait until it is back; "
@@ -85,15 +90,20 @@ std::string start_problem_text(const std::vector<member::ServiceReport>& reports
   return "";
 }
 
-StopTexts stop_texts(const map::Map& map, const map::Node& node, const map::StopCheck& check) {
+std::string stopped_text(const map::StopCheck& check) {
+  return check.room.empty() ? fmt::format("node {}", check.nodes.front()) : "room " + check.room;
+}
+
+StopTexts stop_texts(const map::Map& map, const map::StopCheck& check) {
   StopTexts texts;
-  for (const auto& hanging : check.hanging) texts.reasons.push_back(text_of(map, hanging));
+  const auto stops = [&check](NodeId node) { return std::ranges::count(check.nodes, node) > 0; };
+  for (const auto& hanging : check.hanging) texts.reasons.push_back(text_of(map, hanging, !check.room.empty()));
   for (const auto& hanging : check.hanging_bands) texts.reasons.push_back(text_of(hanging));
   if (check.quorum_hangs()) {
     std::string text = fmt::format("{} of {} voting nodes would be left, and {} are needed",
                                    check.voters_left, check.voters, check.voters_needed);
     text += check.voters_away.empty()
-                ? "; add voting nodes"
+                ? check.room.empty() ? "; add voting nodes" : "; see ROOM-SETUP in sp-recovery(7)"
                 : fmt::format(": bring node {} back first", listed(check.voters_away));
     texts.reasons.push_back(std::move(text));
   }
@@ -104,19 +114,20 @@ StopTexts stop_texts(const map::Map& map, const map::Node& node, const map::Stop
                     listed(check.in_maintenance)));
   for (const auto& [id, row] : map.disk_encryption) {
     if (row.problem.starts_with(map::locking_disk_prefix) && map.disk_serves(id) &&
-        map.disks.at(id).server.node == node.id)
+        stops(map.disks.at(id).server.node))
       texts.reasons.push_back(fmt::format("disk {}: {}", id, row.problem));
   }
-  if (check.is_down) texts.notes.push_back(fmt::format("node {} is down already", node.id));
+  if (check.is_down) texts.notes.push_back(stopped_text(check) + " is down already");
   std::vector<std::string> attached;
   for (const VolumeId volume : check.attached)
     if (const auto row = map::exported_volume(map, volume))
       attached.push_back(shown_name(map, *row));
   if (!attached.empty())
     texts.notes.push_back("attached there: " + some_of(attached, 20) +
-                          "; what uses them stops with the node, or is moved before");
+                          "; what uses them stops with the " +
+                          (check.room.empty() ? "node" : "room") + ", or is moved before");
   for (const auto& [key, visit] : map.visits) {
-    if (visit.client == node.id)
+    if (stops(visit.client))
       texts.notes.push_back(
           fmt::format("volumes of member '{}' may be attached there; see sp-attach --list",
                       member_name(map, visit.owner)));

@@ -14,7 +14,8 @@ struct StopTexts {
   std::vector<std::string> reasons;  // empty: it may be stopped
   std::vector<std::string> notes;    // what else happens with it
 };
-StopTexts stop_texts(const map::Map& map, const map::Node& node, const map::StopCheck& check);
+StopTexts stop_texts(const map::Map& map, const map::StopCheck& check);
+std::string stopped_text(const map::StopCheck& check);  // "node 3", or "room east"
 
 // Empty unless the beacon of the node says that its services would not start again.
 std::string start_problem_text(const std::vector<member::ServiceReport>& reports,

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/rooms.h"
 #include "cluster/map/suspension.h"
 #include "mgmt/planning/cures.h"
 #include "mgmt/planning/down_reasons.h"
@@ -89,6 +90,9 @@ void find_down(const map::Map& map, const Reports& reports, DiskId id, int64_t n
 void find_fault_sets_down(const map::Map& map, const std::set<DiskId>& down, int64_t now_ms,
                           Findings& findings) {
   if (down.size() < 2) return;
+  const std::string_view lost = lost_room(map, now_ms);
+  const auto is_in_lost_room = [&](DiskId disk) { return map::room_of_disk(map, disk) == lost; };
+  if (!lost.empty() && std::ranges::all_of(down, is_in_lost_room)) return;  // ROOM-DOWN says it
   std::set<DiskId> missed;
   const auto add = [&](const auto& disks) {
     for (const DiskId disk : disks)

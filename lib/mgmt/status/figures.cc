@@ -39,6 +39,7 @@ void put_node_figures(Json& json, const map::Map& map, const Reports& reports, i
     const auto work = map.maintenance.find(id);
     json.begin_object().put_number("id", id).put("name", node.name).put("faultSet", node.fault_set);
     json.put_boolean("up", node.up).put_boolean("voting", node.voting);
+    if (!node.room.empty()) json.put("room", node.room);
     json.put_boolean("maintenance",
                      work != map.maintenance.end() && now_ms < work->second.until_ms);
     if (node.up && ahead_ms.contains(id)) json.key("clockAheadMs").number(ahead_ms[id]);

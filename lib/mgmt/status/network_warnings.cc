@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "cluster/map/node_addresses.h"
+#include "cluster/map/rooms.h"
 #include "cluster/wire/path_rules.h"
 #include "mgmt/planning/cures.h"
 #include "mgmt/status/network_matrix.h"
@@ -72,9 +73,14 @@ void NetworkMatrix::find_distant_nodes(Findings& findings) const {
   const uint64_t slow_us =
       std::max<uint64_t>(wire::WayHealth::slow_from / std::chrono::microseconds(1),
                          wire::WayHealth::slow_factor * shortest_us);
+  // The witness of two rooms is meant to be far away. status/two_rooms.cc says when it is too far.
+  const auto is_witness = [this, has_rooms = map::has_two_rooms(map_)](NodeId node) {
+    return has_rooms && map::room_of_node(map_, node).empty() && map_.nodes.at(node).voting;
+  };
   std::map<uint8_t, std::vector<Key>> slow;
   for (const auto& [key, way] : ways_) {
-    if (way.state == WayState::good && way.round_trip_us >= slow_us)
+    if (way.state == WayState::good && way.round_trip_us >= slow_us && !is_witness(key.low) &&
+        !is_witness(key.high))
       slow[key.network].push_back(key);
   }
   for (const auto& [network, keys] : slow) {

@@ -17,6 +17,7 @@
 namespace sp::mgmt {
 
 class Context;
+class NetworkMatrix;
 
 using Reports = std::vector<member::ServiceReport>;
 // Disks that are nearly full or full, in per cent.
@@ -44,6 +45,12 @@ void put_bands(Json& json, const map::Map& map, const Reports& reports, int64_t 
                Findings& findings);
 // status/single_points.cc
 void single_point_warnings(const map::Map& map, Findings& findings);
+// status/two_rooms.cc
+// The room that serves nothing while the other one serves. Empty also if that was announced.
+std::string_view lost_room(const map::Map& map, int64_t now_ms);
+void put_rooms(Json& json, const map::Map& map, const Reports& reports);  // nothing without two
+void find_lost_room(const map::Map& map, int64_t now_ms, Findings& findings);
+void room_warnings(const map::Map& map, const NetworkMatrix& networks, Findings& findings);
 // status/split_warnings.cc
 void split_warnings(const map::Map& map, const Reports& reports, const SplitMisfits& misfits,
                     Findings& findings);

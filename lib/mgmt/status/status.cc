@@ -80,6 +80,8 @@ void put_cluster(Json& json, Context& context, bool quorum) {
 void put_nodes(Json& json, const map::Map& map, const LinkWarnings& links, int64_t now_ms,
                Findings& findings) {
   uint64_t up = 0, voting = 0, voting_up = 0;
+  const std::string_view lost = lost_room(map, now_ms);
+  find_lost_room(map, now_ms, findings);
   for (const auto& [id, node] : map.nodes) {
     up += node.up;
     voting += node.voting;
@@ -89,6 +91,7 @@ void put_nodes(Json& json, const map::Map& map, const LinkWarnings& links, int64
     const auto disks =
         disks_where(map, [id = id](const auto& disk) { return disk.server.node == id; });
     const wire::BadLink* const link = links.link_to_leader(id);
+    if (link == nullptr && !lost.empty() && node.room == lost) continue;
     const std::string why =
         link == nullptr
             ? ""
@@ -232,6 +235,7 @@ Findings put_parts(Json& json, Context& context, const Result<Reports>& reports)
   const int64_t now_ms = context.time_ms();
   const LinkWarnings links(known);
   put_nodes(json, map, links, now_ms, findings);
+  put_rooms(json, map, known);
   put_services(json, map, links, now_ms, findings);
   put_targets(json, map, known, now_ms, findings);
   const FullDisks full = put_disks(json, map, known, now_ms, findings);
@@ -252,6 +256,7 @@ Findings put_parts(Json& json, Context& context, const Result<Reports>& reports)
                      findings);
     node_warnings(map, known, context.member().time(), findings);
     single_point_warnings(map, findings);
+    room_warnings(map, networks, findings);
     split_warnings(map, known, context.core().shared<SplitMisfits>(), findings);
     token_warnings(map, context.time_ms(), findings);
     state_warnings(map, known, findings);

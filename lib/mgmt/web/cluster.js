@@ -56,6 +56,23 @@ function nodeRow(node, stale) {
     offers(maintenanceOffer(node)));
 }
 
+function roomRow({ name, disks, space }, stale) {
+  const look = stale ? ['unknown', 'unknown'] : disks.up === disks.all ? ['ok', 'up']
+    : disks.up === 0 ? ['critical', 'down'] : ['warning', `${disks.up} of ${disks.all} disks up`];
+  return h('li.room', { key: `room ${name}`, 'data-room': name }, h('h3', `Room ${name}`), badge(...look),
+    disks.up > 0 && h('span.dim', `${bytes(space.used)} of ${bytes(space.capacity)} used`));
+}
+
+// With two rooms, each stands above its nodes, and the witness comes last.
+function nodeList(nodes, rooms, stale) {
+  const rows = chosen => chosen.map(node => nodeRow(node, stale));
+  if (!rooms) return h('ul.nodes', rows(nodes));
+  const outside = nodes.filter(node => !rooms.some(({ name }) => name === node.room));
+  return h('ul.nodes',
+    rooms.flatMap(room => [roomRow(room, stale), ...rows(nodes.filter(node => node.room === room.name))]),
+    outside.length > 0 && h('li.room', { key: 'outside' }, h('h3', 'In neither room')), rows(outside));
+}
+
 function tiles({ cluster, nodes, disks, drives, volumes, space, sets, bands }) {
   const tile = (title, value, rest, remark) =>
     h('.tile', h('span.dim', title), h('span.figure', value, h('small', rest)), h('span.dim', remark));
@@ -170,7 +187,7 @@ export function overview() {
       known(templates, templateTable),
       curves('cluster', '', ['space'], true), commands('sp-template list', 'sp-volume space')),
     card('nodes', 'Nodes and disks', null,
-      known(layout, ({ nodes }) => h('ul.nodes', nodes.map(node => nodeRow(node, layout.stale)))),
+      known(layout, ({ nodes }) => nodeList(nodes, status.data?.rooms, layout.stale)),
       commands('sp-node list', 'sp-disk list')),
     tasksCard(status),
     tenantsCard(),

@@ -67,7 +67,7 @@ export function oneNode({ name }) {
     heading(node.name, ['#/', 'Overview'], badge(...nodeLook(node, layout.stale))),
     card('node', 'The node', offers(maintenanceOffer(node)), known(layout, () => facts([
       ['Number', node.id], ['Address', node.address], ['Fault set', node.faultSet || 'its own'],
-      ['Vote', node.voting ? 'yes' : 'no'], ['Maintenance', node.maintenance],
+      ['Room', node.room], ['Vote', node.voting ? 'yes' : 'no'], ['Maintenance', node.maintenance],
     ])), findingList(findings), commands(shell('sp-check node', node.id), shell('sp-node check-stop', node.id))),
     !layout.stale && nodeRepairCard(node),
     card('disks', 'Disks', null, known(layout, () => diskTable(node.disks, layout.stale)), commands('sp-disk list')),

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/rooms.h"
 #include "sim/cluster/cluster.h"
 
 namespace sp::sim {
@@ -25,6 +26,7 @@ bool is_left(const Cluster& cluster, const api::Value& finding) {
   const map::Map& map = *cluster.newest_map();
   const std::string code = finding["code"].text_or_empty();
   if (code == "SINGLE-POINT") return depends_on_one_node(map);
+  if (code == "ROOM-SETUP") return map::has_two_rooms(map);
   if (code == "MIN-COPIES")
     return any_row(map.groups, [](const auto& group) { return group.min_copies == 1; });
   if (code == "PLACEMENT")

@@ -16,7 +16,7 @@ namespace {
 
 constexpr char host_columns[] =
     "id HOST number, name NAME, state STATE, address ADDRESS, beacon BEACON number, attached "
-    "ATTACHED number, version VERSION, key KEY";
+    "ATTACHED number, version VERSION, key KEY, room ROOM";
 constexpr auto host_key_poll_interval = std::chrono::milliseconds(200);
 
 std::string call_on_host(const char* call, const HostValues& values) {
@@ -25,7 +25,14 @@ std::string call_on_host(const char* call, const HostValues& values) {
 
 Status add_client_host(Remote& remote, const HostValues& values) {
   const auto id = static_cast<NodeId>(values.number.value_or(0));
-  return print_new_ticket(remote, api::SpHostAdd{.name = values.host, .id = id}, values.valid_for);
+  return print_new_ticket(remote, api::SpHostAdd{.name = values.host, .id = id, .room = values.room}, values.valid_for);
+}
+
+int set_room_of_host(Remote& remote, const HostValues& values) {
+  const bool has_none = values.room == "-";
+  return remote.change(api::SpHostSetRoom{values.host, has_none ? "" : values.room},
+                       fmt::format("host {} is in {}", values.host,
+                                   has_none ? "neither room" : "room " + values.room));
 }
 
 Status invite_client_host(Remote& remote, const HostValues& values) {
@@ -125,8 +132,14 @@ void add_host_verbs(Options& options, Remote& remote, HostValues& values) {
       .argument("NAME", values.host, "Name of the host.")
       .number("--id", map::host_number_first, map::host_number_last, values.number,
               "Client number of the host, 1024 to 3007. Default: the highest free number.")
+      .text("--room", "NAME", values.room, "Room of the host, in a cluster with two rooms.")
       .duration("--for", values.valid_for, validity_help)
       .run([&, exit_code_of] { return exit_code_of(add_client_host(remote, values)); });
+
+  options.verb("room", "Set the room of a host, from which the host then reads.")
+      .argument("HOST", values.host, host_help)
+      .argument("ROOM", values.room, "Name of the room, or - for neither room.")
+      .run([&] { return set_room_of_host(remote, values); });
 
   options.verb("join", "Store a ticket on this computer. sp-block then enrols a new key.")
       .argument("FILE", values.file, "File with the ticket, or - for standard input.")

@@ -9,7 +9,7 @@
 namespace sp::cli {
 
 struct HostValues {
-  std::string host, file;
+  std::string host, file, room;
   std::optional<uint64_t> number;
   std::chrono::milliseconds valid_for = std::chrono::hours(1);
   bool force = false, replace = false;

@@ -36,7 +36,7 @@ int list_nodes(Remote& remote, const std::string& only) {
   }
   if (rows.empty() && !only.empty())
     return remote.failed(Error(Code::not_found, "node '" + only + "' does not exist"));
-  const std::string shown = std::string(columns::nodes) + ", version VERSION";
+  const std::string shown = std::string(columns::nodes) + ", version VERSION, room ROOM";
   return remote.print(api::Value(std::move(rows)), shown.c_str());
 }
 

@@ -12,7 +12,8 @@ namespace sp::cli {
 namespace {
 
 int check_stop(Remote& remote, const PlannedValues& v) {
-  const auto found = remote.get("SpNodeCheckStop/" + api::path_part(v.node));
+  const auto found = remote.get(v.room.empty() ? "SpNodeCheckStop/" + api::path_part(v.node)
+                                               : "SpRoomCheckStop/" + api::path_part(v.room));
   if (!found.ok()) return remote.failed(found.error());
   const api::Value& data = *found;
   const bool may = data["mayStop"].boolean_or_false();
@@ -20,7 +21,8 @@ int check_stop(Remote& remote, const PlannedValues& v) {
     fmt::print("{}\n", api::to_json(data));
     return may ? exit_done : exit_transient;
   }
-  fmt::print("node {} {}\n", data["nodeId"].integer_or_zero(),
+  fmt::print("{} {}\n",
+             v.room.empty() ? "node " + data["nodeId"].text_or_empty() : "room " + v.room,
              may ? "may be stopped now" : "may not be stopped yet");
   for (const auto& reason : data["reasons"].elements())
     fmt::print("  {}\n", reason.text_or_empty());
@@ -39,17 +41,38 @@ Result<NodeId> number_of(Remote& remote, const std::string& node) {
   return Error(Code::not_found, "node '" + node + "' does not belong to the cluster");
 }
 
+int64_t seconds_of(const PlannedValues& v) {
+  return std::chrono::ceil<std::chrono::seconds>(v.time).count();
+}
+
+int maintain_room(Remote& remote, const PlannedValues& v) {
+  if (v.end)
+    return remote.change(api::SpRoomMaintenanceComplete{v.room},
+                         fmt::format("maintenance of room {} is over", v.room));
+  return remote.change(api::SpRoomMaintenanceSet{v.room, seconds_of(v), v.force, v.description},
+                       fmt::format("room {} is in maintenance", v.room));
+}
+
 int maintain(Remote& remote, const PlannedValues& v) {
+  if (!v.room.empty()) return maintain_room(remote, v);
   const auto id = number_of(remote, v.node);
   if (!id.ok()) return remote.failed(id.error());
   if (v.end)
     return remote.change(api::MaintenanceComplete{*id},
                          fmt::format("maintenance of node {} is over", *id));
-  const auto seconds = std::chrono::ceil<std::chrono::seconds>(v.time).count();
   return remote.change(
       api::MaintenanceSet{
-          .node = *id, .duration_s = seconds, .force = v.force, .description = v.description},
+          .node = *id, .duration_s = seconds_of(v), .force = v.force, .description = v.description},
       fmt::format("node {} is in maintenance", *id));
+}
+
+Options& add_node_or_room(Options& verb, PlannedValues& v) {
+  return verb.optional_argument("NODE", v.node, "Number or name of the node.")
+      .text("--room", "NAME", v.room, "All nodes of this room, instead of one node.")
+      .check([&v]() -> Status {
+        if (v.node.empty() != v.room.empty()) return {};
+        return Error(Code::invalid, "give either NODE or --room");
+      });
 }
 
 }  // namespace
@@ -57,10 +80,10 @@ int maintain(Remote& remote, const PlannedValues& v) {
 void add_planned_verbs(Options& options, Remote& remote, PlannedValues& v) {
   auto& checking = options.verb(
       "check-stop", "Check whether a node can be stopped safely now. If not, print the reasons.");
-  checking.argument("NODE", v.node, "Number or name of the node.");
+  add_node_or_room(checking, v);
   checking.run([&remote, &v] { return check_stop(remote, v); });
   auto& working = options.verb("maintenance", "Start or end the planned maintenance of a node.");
-  working.argument("NODE", v.node, "Number or name of the node.")
+  add_node_or_room(working, v)
       .duration("--for", v.time, "Start a maintenance that lasts at most this time, such as 2h.")
       .text("--description", "TEXT", v.description,
             "Reason for the maintenance, shown to other administrators.")

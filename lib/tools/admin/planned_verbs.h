@@ -1,4 +1,4 @@
-// The verbs of sp-node for planned work: may the node be stopped, and for how long it is away.
+// The verbs of sp-node for planned work: may the node or room be stopped, and for how long it is away.
 #pragma once
 #include <chrono>
 #include <string>
@@ -8,7 +8,7 @@
 namespace sp::cli {
 
 struct PlannedValues {
-  std::string node, description;
+  std::string node, room, description;
   std::chrono::milliseconds time{0};
   bool end = false, force = false;
 };

@@ -42,6 +42,7 @@ bool is_settled(const api::Value& status) {
   if (codes.empty() || codes.size() >= findings_listed_max) return false;
   return std::ranges::all_of(codes, [](const std::string& text) {
     return text == api::code_text(api::FindingCode::min_copies) ||
+           text == api::code_text(api::FindingCode::room_setup) ||
            text == api::code_text(api::FindingCode::single_point);
   });
 }

@@ -94,6 +94,13 @@ std::string tasks_text(const api::Value& tasks) {
   return text.empty() ? "none" : text;
 }
 
+std::string room_text(const api::Value& room, const OutputOptions& output) {
+  return fmt::format("{}: {} nodes up, voting {}, {} disks up, {} of {} used",
+                     room["name"].text_or_empty(), counts(room["nodes"]), counts(room["voters"]),
+                     counts(room["disks"]), bytes(room["space"]["used"], output),
+                     bytes(room["space"]["capacity"], output));
+}
+
 std::string member_text(const api::Value& member, const OutputOptions& output) {
   const api::Value& summary = member["summary"];
   const std::string name = member["name"].text_or_empty(), state = member["state"].text_or_empty();
@@ -181,6 +188,9 @@ std::string health_text(const api::Value& status, const OutputOptions& output) {
   std::string text;
   for (const auto& [name, value] : lines) {
     text += fmt::format("{:<12}{}\n", name, value);
+    if (name == std::string_view("nodes"))
+      for (const api::Value& room : status["rooms"].elements())
+        text += fmt::format("{:<12}{}{}\n", "room", room_text(room, output), then);
     if (name == std::string_view("nodes") && status["networks"]["all"].integer_or_zero() > 1 &&
         then.empty())
       text += fmt::format("{:<12}{}; {} of {} ways are bad\n", "networks",

@@ -19,6 +19,8 @@ FaultSets add_nodes(Samples& out, const Labels& labels, const api::Value& nodes)
     out.add(Metric::cluster_node_up,
             own.with("name", node["name"].text_or_empty()).with("fault_set", fault_sets[id]),
             node["up"].boolean_or_false());
+    if (const std::string room = node["room"].text_or_empty(); !room.empty())
+      out.add(Metric::cluster_node_room, own.with("room", room), 1);
     out.add(Metric::cluster_node_voting, own, node["voting"].boolean_or_false());
     out.add(Metric::cluster_node_maintenance, own, node["maintenance"].boolean_or_false());
     out.add(Metric::cluster_links_down, own, node["linksDown"].integer_or_zero());

@@ -226,6 +226,16 @@ groups:
           when: 'Disks are out of service in two or more fault sets (failure domains, such as racks). Disks on nodes in maintenance are not counted.'
           fix: 'sp-status'
           see: 'FAULT-SETS-DOWN NODE-DOWN DISK-DOWN'
+      - alert: RoomDown
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="ROOM-DOWN"}[30s])) > 0
+        for: 1m
+        labels: {severity: critical, source: management}
+        annotations:
+          summary: 'one of the two rooms is down: stop nothing in the other'
+          when: 'No disk of a room is in service, and the room is not in maintenance.'
+          fix: 'sp-status'
+          see: 'ROOM-DOWN'
       - alert: BandsWithoutSpare
         expr: |
           max by (cluster) (last_over_time(sp_bands{state="no_spare"}[30s])) > 0
@@ -475,6 +485,16 @@ groups:
           when: 'The cluster has three nodes or more, but fewer than three votes or only one management service.'
           fix: 'sp-status'
           see: 'SINGLE-POINT'
+      - alert: RoomLossNotSurvived
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="ROOM-SETUP", severity="warning"}[30s])) > 0
+        for: 15m
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'the cluster would not survive the loss of a room'
+          when: 'The cluster has two rooms, but its votes, its witness, its management services or its copies depend on one.'
+          fix: 'sp-status'
+          see: 'ROOM-SETUP'
       - alert: NodeTwice
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="NODE-TWICE", severity="warning"}[30s])) > 0
