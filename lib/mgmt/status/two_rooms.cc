@@ -160,8 +160,8 @@ class RoomSetup {
         "the cluster survives the loss of one room or of the witness, but not of both; while a "
         "room is down, the loss of one more disk or vote may stop writes" +
             (stopping.empty() ? ""
-                              : "; the loss of a room stops the writes to templates " +
-                                    some_of(stopping)));
+                              : fmt::format("; the loss of a room stops the writes to template{} {}",
+                                            stopping.size() == 1 ? "" : "s", some_of(stopping))));
   }
 
  private:

@@ -31,6 +31,20 @@ Status single_point(Sighting& see) {
   return see.post("SpNodeSetVoting/3", R"({"voting":true})");
 }
 
+void with_two_rooms(ClusterSetup& setup) {
+  setup.management = setup.storage_nodes = 4;
+  setup.rooms = setup.witness = true;
+  setup.copies = 4;
+}
+
+Status room_down(Sighting& see) { return lose_nodes(see, {2, 4}); }
+
+Status room_setup(Sighting& see) {
+  SP_CHECK(see.post("SpNodeSetVoting/4", R"({"voting":false})"));
+  SP_CHECK(see.comes());
+  return see.post("SpNodeSetVoting/4", R"({"voting":true})");
+}
+
 Status node_twice(Sighting& see) {
   member::Options options;
   options.key = see.cluster.standalone_options(3).key;
@@ -141,6 +155,8 @@ const std::vector<SimulatedCode> codes_of_nodes = {
     {"NODE-DOWN", node_down},
     {"NODE-STUCK", node_stuck},
     {"SINGLE-POINT", single_point},
+    {"ROOM-DOWN", room_down, with_two_rooms},
+    {"ROOM-SETUP", room_setup, with_two_rooms},
     {"NODE-TWICE", node_twice},
     {"SERVICE-DOWN", service_down},
     {"CLIENT-DOWN", client_down},

@@ -6,7 +6,8 @@
 #include "cluster/map/band_rules.h"
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/heal_rules.h"
-#include "state_bench.h"
+#include "cluster/map/rooms.h"
+#include "two_rooms.h"
 
 namespace sp::mgmt::test {
 
@@ -15,7 +16,9 @@ namespace {
 // The delay is a minute. Nodes 1 to 4 have the disks 10, 11 to 40, 41, of 1000 MiB each.
 struct HealBench : StateBench {
   using Disks = std::vector<DiskId>;
-  HealBench() {
+  explicit HealBench(bool has_rooms = false)
+      : StateBench(has_rooms ? map::level_of_rooms : feature_level_least) {
+    if (has_rooms) form_two_rooms(*this);
     post("SpHealingSet", R"({"afterSeconds":60})");
     fill(100);
   }
@@ -597,6 +600,53 @@ TEST_CASE("healing: it can be kept off while the level is raised, and so can spl
   bench.post("SpFeatureLevelRaise", R"({"level":12,"healing":false,"splitting":false})");
   CHECK(bench.member.row.cluster.healing_off);
   CHECK(bench.member.row.cluster.splitting_off);
+}
+
+TEST_CASE("healing: a lost room does not hold up the other, and its copies stay its own") {
+  HealBench bench(true);
+  for (const NodeId node : {3, 4}) bench.fail_node(node);
+  const size_t kept = bench.targets(30);
+  bench.pass(70);
+  CHECK_EQ(bench.proposed(), 0);
+  CHECK_EQ(bench.said(),
+           "warning: the copies of disks 30, 31, 40, 41 are not rebuilt: room west is down, and "
+           "copies never leave their room");
+  bench.fail_disk(20);
+  bench.pass(70);
+  CHECK(bench.healed(20));
+  CHECK_EQ(bench.targets(20), 0);
+  CHECK_EQ(bench.targets(21), 64);
+  CHECK_EQ(bench.targets(30), kept);
+  bench.recover();
+  for (const auto& [id, set] : bench.member.row.sets) CHECK_EQ(set.acting.size(), 2);
+}
+
+TEST_CASE("healing: the maintenance of a room is a note, and does not hold up the other") {
+  HealBench bench(true);
+  bench.post("SpRoomMaintenanceSet/west", R"({"duration":600})");
+  for (const NodeId node : {3, 4}) bench.fail_node(node);
+  bench.pass(70);
+  CHECK_EQ(bench.said(),
+           "note: the copies of disks 30, 31, 40, 41 are not rebuilt: room west is in maintenance");
+  bench.fail_disk(20);
+  bench.pass(70);
+  CHECK(bench.healed(20));
+}
+
+TEST_CASE("healing: a room without a spare node waits, although the other room has one") {
+  HealBench bench(true);
+  map::PutNode spare = state::test::put_node(6);
+  spare.node.room = "east";
+  bench.happen(spare);
+  bench.return_node(6);
+  bench.happen(map::UpdatePlacementGroup{.name = "ssd", .add = {60, 61}});
+  bench.recover();
+  bench.fill(100);
+  for (const NodeId node : {2, 4}) bench.fail_node(node);
+  bench.pass(70);
+  CHECK(bench.healed(20));
+  CHECK_FALSE(bench.healed(40));
+  CHECK_NE(bench.said().find("in room west"), std::string::npos);
 }
 
 }  // namespace sp::mgmt::test
