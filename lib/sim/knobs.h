@@ -51,6 +51,7 @@ class Knobs {
   void fit_to_rooms(const Pins& pins);
   void make_room_for_drill(const Pins& pins);
   void make_room_for_coding(const Pins& pins);
+  void make_room_for_shape(const Pins& pins);
 
   std::array<int64_t, knob_count> values_{};
 };
