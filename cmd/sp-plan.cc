@@ -22,7 +22,7 @@ struct Values {
   std::optional<uint64_t> nodes, sets;
   std::vector<plan::Drives> drives;
   plan::Assumptions assumptions;
-  bool has_hard_disks = false, has_witness = false;
+  bool has_hard_disks = false, has_witness = false, has_rooms = false;
 };
 
 template <class Into>
@@ -56,6 +56,7 @@ cli::Options& add_options(cli::Options& verb, Values& v) {
       .text("--racks", "RACKS", v.racks,
             "Racks of the new nodes: a number, or names with commas. Default: none.")
       .flag("--witness", v.has_witness, "Add a node that only votes.")
+      .flag("--two-rooms", v.has_rooms, "Divide the nodes into two rooms, and plan four copies.")
       .text("--file", "PATH", v.file, "CSV or TSV file with the columns node, rack, count, size.")
       .flag("--hard-disks", v.has_hard_disks, "The drives are hard disks with journals on flash.")
       .text("--data", "SIZE", v.data, "Data to rebuild. Default: 75 % of the usable space.")
@@ -94,7 +95,9 @@ Status print_plan(plan::Hardware hardware, const Values& v, const cli::OutputOpt
   }
   if (v.nodes) SP_CHECK(hardware.add_nodes(*v.nodes, v.drives, v.racks));
   if (v.has_witness) SP_CHECK(hardware.add("new witness", hardware.has_racks() ? "witness" : "", {0, 0}));
-  if (hardware.has_racks() && hardware.nodes.size() > known_nodes)
+  if (v.has_rooms || hardware.rooms().size() == 2)
+    SP_CHECK(hardware.fill_two_rooms());
+  else if (hardware.has_racks() && hardware.nodes.size() > known_nodes)
     hardware.notes.emplace_back("each new node is assumed to vote; see Quorum in sp-plan(8)");
   for (const std::string& note : hardware.notes) fmt::print(stderr, "sp-plan: {}\n", note);
   SP_TRY(const auto plans, plan::plan_capacity(hardware, v.assumptions));

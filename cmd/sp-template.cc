@@ -37,7 +37,7 @@ void add_policy(cli::Options& verb, Values& v) {
   verb.text(
       "--place-head", "GROUP", v.place_head,
       "Placement group for the head copy, which normally serves no reads (default: --place-all).");
-  verb.number("--min-copies", 1, 3, v.min_copies,
+  verb.number("--min-copies", 1, limits::copies_in_rooms, v.min_copies,
               "Writes wait while fewer than this many copies are in sync (default 2).");
   verb.room("--size", v.size, "Default size of new volumes.");
   v.limits.add(verb, "of each volume");
@@ -134,8 +134,8 @@ int main(int argc, char** argv) {
   auto& creating = verb("create", "Create a template.");
   creating.text("--place-all", "GROUP", v.place_all, "Placement group whose disks hold the copies.")
       .required();
-  creating.number("--copies", 1, 3, v.copies,
-                  "Number of copies of each block, 1 to 3 (default 3).");
+  creating.number("--copies", 1, limits::copies_in_rooms, v.copies,
+                  "Number of copies of each block: 1 to 3, or 4 in two rooms (default 3).");
   creating.number("--disk-sets", 1, limits::sets_per_group_max, v.disk_sets,
                   "Fixed number of disk sets, a power of two (default: grows with the disks).");
   add_policy(creating, v);

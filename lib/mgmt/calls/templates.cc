@@ -8,6 +8,7 @@
 #include "cluster/map/copy_count.h"
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/first_sets.h"
+#include "cluster/map/rooms.h"
 #include "mgmt/calls/arguments.h"
 #include "mgmt/planning/erasure.h"
 #include "mgmt/planning/room.h"
@@ -155,6 +156,13 @@ SpaceCheck check_of_placing(const std::string& name, map::Template row, bool for
   return {fmt::format("the data of template '{}' cannot go there", name), judge, force};
 }
 
+// The beacons ask the same. Here it comes before the checks that would give a less exact reason.
+Status check_fits_rooms(const map::Map& map, const map::Template& row) {
+  const std::string why = map::spans_rooms(row.copies) ? map::why_not_in_rooms(map, row) : "";
+  if (why.empty()) return {};
+  return Error(Code::refused, fmt::format("template '{}': {}", row.name, why));
+}
+
 Status check_copies(const map::Map& map, const map::Template& before, map::Template after,
                     const VolumeTemplateUpdate& request) {
   const auto refusal = [&](const std::string& why) {
@@ -245,6 +253,7 @@ Reply template_update(Context& context, VolumeTemplateUpdate request, Fields& fa
   const bool alone = faults.object().members().size() == 1 && !context.careful();
   const bool limit_volumes = request.propagate && (!request.settings.limits.empty() || alone);
   SP_CO_CHECK(faults.finish());
+  if (!is_placed_alike(before, after)) SP_CO_CHECK(check_fits_rooms(context.map(), after));
   if (after.copies != before.copies)
     SP_CO_CHECK(check_copies(context.map(), before, after, request));
   if (!is_placed_alike(before, after))

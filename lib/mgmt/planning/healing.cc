@@ -62,7 +62,9 @@ std::string why_not_spread(const map::Map& map, const map::HealDisks& command,
     why = map::why_not_healed_to(map, id.group, disks, before,
                                  placed == change.sets.end() ? before : placed->second);
     if (why.empty()) continue;
-    if (map::spans_rooms(map.groups.at(id.group).copies)) why += in_room_of(map, disks.front());
+    const bool by_room = map::spans_rooms(map.groups.at(id.group).copies);
+    if (const std::string where = in_room_of(map, disks.front()); by_room && !why.ends_with(where))
+      why += where;
     return why + advice_for_lost_home(map, id.group);
   }
   for (const auto& [id, after] : change.columns) {

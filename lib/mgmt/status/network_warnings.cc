@@ -5,6 +5,7 @@
 
 #include "cluster/map/node_addresses.h"
 #include "cluster/map/rooms.h"
+#include "cluster/map/shape.h"
 #include "cluster/wire/path_rules.h"
 #include "mgmt/planning/cures.h"
 #include "mgmt/status/network_matrix.h"
@@ -75,7 +76,7 @@ void NetworkMatrix::find_distant_nodes(Findings& findings) const {
                          wire::WayHealth::slow_factor * shortest_us);
   // The witness of two rooms is meant to be far away. status/two_rooms.cc says when it is too far.
   const auto is_witness = [this, has_rooms = map::has_two_rooms(map_)](NodeId node) {
-    return has_rooms && map::room_of_node(map_, node).empty() && map_.nodes.at(node).voting;
+    return has_rooms && map::room_of_node(map_, node).empty() && map::is_witness(map_, node);
   };
   std::map<uint8_t, std::vector<Key>> slow;
   for (const auto& [key, way] : ways_) {

@@ -11,6 +11,7 @@
 #include "cluster/map/first_sets.h"
 #include "cluster/map/group_placement.h"
 #include "cluster/map/quotas.h"
+#include "cluster/map/rooms.h"
 #include "cluster/map/split_rules.h"
 
 namespace sp::plan {
@@ -23,21 +24,25 @@ constexpr uint64_t fill_percent_rebuilt = 90;  // of the space check, sp-placeme
 
 // Disks that fail together.
 struct Domain {
-  std::set<DiskId> disks;
+  std::set<DiskId> disks{};
   uint64_t capacity_bytes = 0;
   uint32_t voters = 0;
   size_t fault_set = 0;
+  size_t room = 0;  // also 0 without rooms
 };
 
 // The hardware as a map with one template. Nodes and disks are numbered from 1.
 struct Site {
   explicit Site(const Hardware& hardware);
-  uint32_t fault_sets_without(const Domain& lost) const;  // that have disks
-  uint32_t nodes_without(const Domain& lost) const;       // likewise
+  // These count what has disks, in the room of `lost`.
+  uint32_t fault_sets_without(const Domain& lost) const;
+  uint32_t nodes_without(const Domain& lost) const;
 
   map::Map map;
   std::vector<uint32_t> drive_of{0};  // by disk
   std::vector<Domain> drives, nodes, fault_sets;
+  std::vector<Domain> rooms;  // two, or one with everything
+  bool has_rooms() const { return rooms.size() == 2; }
   uint32_t voters = 0;
   uint32_t copies = 3, min_copies = 2;  // of the template that sp-setup would create
 };
@@ -63,49 +68,60 @@ Site::Site(const Hardware& hardware) {
   map.cluster.feature_level = map::level_of_wide_placement;
   map.templates["plan"] = {.name = "plan", .place_all = "plan", .group = planned_group};
   std::map<std::string, size_t> racks;
+  const std::vector<std::string> names = hardware.rooms();
+  rooms.resize(names.size() == 2 ? 2 : 1);
   for (const Hardware::Node& given : hardware.nodes) {
     const auto id = static_cast<NodeId>(nodes.size() + 1);
     const ServiceId server{ServiceKind::server, id, 1};
     const size_t fault_set = given.rack.empty()
                                  ? fault_sets.size()
                                  : racks.try_emplace(given.rack, fault_sets.size()).first->second;
-    if (fault_set == fault_sets.size()) fault_sets.push_back({.fault_set = fault_set});
+    const size_t room = has_rooms() && given.room == names[1] ? 1 : 0;
+    const Domain empty{.fault_set = fault_set, .room = room};
+    if (fault_set == fault_sets.size()) fault_sets.push_back(empty);
     map.nodes[id] = {.id = id, .fault_set = std::to_string(fault_set), .up = true};
+    map.nodes[id].room = given.room;
     map.services[server] = {.id = server, .up = true};
-    Domain &node = nodes.emplace_back(Domain{.fault_set = fault_set}),
-           &rack = fault_sets[fault_set];
+    Domain &node = nodes.emplace_back(empty), &rack = fault_sets[fault_set];
     if (given.voting) ++voters, ++node.voters, ++rack.voters;
+    if (given.voting && !given.room.empty()) ++rooms[room].voters;
     std::map<uint32_t, size_t> drive_places;
     for (const Hardware::Disk& disk : given.disks) {
       const size_t drive = drive_places.try_emplace(disk.drive, drives.size()).first->second;
-      if (drive == drives.size()) drives.push_back({.fault_set = fault_set});
+      if (drive == drives.size()) drives.push_back(empty);
       const auto number = static_cast<DiskId>(drive_of.size());
       drive_of.push_back(disk.drive);
       map.disks[number] = {
           .id = number, .server = server, .up = true, .capacity_bytes = disk.capacity_bytes};
       map.disks[number].serial = std::to_string(drive);
       map.placement_groups["plan"].disks.insert(number);
-      for (Domain* domain : {&drives[drive], &node, &rack}) {
+      for (Domain* domain : {&drives[drive], &node, &rack, &rooms[room]}) {
         domain->disks.insert(number);
         domain->capacity_bytes += disk.capacity_bytes;
       }
     }
   }
-  if (nodes_without({}) > 2) return;
-  copies = 2, min_copies = 1;
-  map.cluster.feature_level = map::level_of_small_clusters;
+  if (has_rooms()) {
+    copies = limits::copies_in_rooms;
+    map.cluster.feature_level = map::level_of_rooms;
+  } else if (nodes_without({}) <= 2) {
+    copies = 2, min_copies = 1;
+    map.cluster.feature_level = map::level_of_small_clusters;
+  }
 }
 
 uint32_t Site::fault_sets_without(const Domain& lost) const {
   uint32_t count = 0;
   for (const Domain& rack : fault_sets)
-    if (rack.disks.size() > (rack.fault_set == lost.fault_set ? lost.disks.size() : 0)) ++count;
+    if (rack.room == lost.room &&
+        rack.disks.size() > (rack.fault_set == lost.fault_set ? lost.disks.size() : 0))
+      ++count;
   return count;
 }
 
 uint32_t Site::nodes_without(const Domain& lost) const {
   return static_cast<uint32_t>(std::ranges::count_if(nodes, [&lost](const Domain& node) {
-    return !std::ranges::includes(lost.disks, node.disks);
+    return node.room == lost.room && !std::ranges::includes(lost.disks, node.disks);
   }));
 }
 
@@ -118,6 +134,10 @@ class SchemePlanner {
   }
 
   SchemePlan run() {
+    if (is_coded() && site_.has_rooms()) {
+      plan_.why_not = "does not work across two rooms";
+      return plan_;
+    }
     const uint32_t found = site_.fault_sets_without({});
     if (is_coded() && found < width()) {
       plan_.why_not = fmt::format("needs disks in {} fault sets, not {}", width(), found);
@@ -131,6 +151,7 @@ class SchemePlanner {
     plan_.node = outcome_of(site_.nodes);
     plan_.rack =
         site_.fault_sets.size() == site_.nodes.size() ? plan_.node : outcome_of(site_.fault_sets);
+    if (site_.has_rooms()) plan_.room = service_without_one_of(site_.rooms);
     count_triples();
     return plan_;
   }
@@ -219,28 +240,36 @@ class SchemePlanner {
   Outcome outcome_of(const std::vector<Domain>& domains) {
     Outcome outcome{.service = service_without_one_of(domains)};
     if (outcome.service == Service::data_loss) return {outcome.service, Rebuild::data_loss};
-    const uint32_t needed = std::min(width(), site_.fault_sets_without({}));
-    const uint32_t nodes_needed = std::min(width(), site_.nodes_without({}));
+    outcome.rebuildable_bytes = UINT64_MAX;
+    for (size_t room = 0; room < site_.rooms.size(); ++room)
+      if (!rebuild_in(room, domains, outcome)) return {outcome.service, Rebuild::too_few_fault_sets};
+    if (plan_.data_bytes > outcome.rebuildable_bytes) outcome.rebuild = Rebuild::too_full;
+    return outcome;
+  }
+
+  // False if one of the domains leaves too few others.
+  bool rebuild_in(size_t room, const std::vector<Domain>& domains, Outcome& outcome) {
+    const uint32_t wanted = site_.has_rooms() ? map::copies_per_room : width();
+    const uint32_t needed = std::min(wanted, site_.fault_sets_without({.room = room}));
+    const uint32_t nodes_needed = std::min(wanted, site_.nodes_without({.room = room}));
     const auto rack_bytes = [&](const Domain* domain) {
       return site_.fault_sets[domain->fault_set].capacity_bytes;
     };
     const Domain *largest = nullptr, *scarcest = nullptr;
     for (const Domain& lost : domains) {
-      if (lost.disks.empty()) continue;
+      if (lost.disks.empty() || lost.room != room) continue;
       if (site_.fault_sets_without(lost) < needed || site_.nodes_without(lost) < nodes_needed ||
-          map_.disks.size() - lost.disks.size() < width() || site_.drives.size() <= width())
-        return {outcome.service, Rebuild::too_few_fault_sets};
+          site_.rooms[room].disks.size() - lost.disks.size() < wanted || site_.drives.size() <= width())
+        return false;
       if (largest == nullptr) largest = scarcest = &lost;
       if (lost.capacity_bytes > largest->capacity_bytes) largest = &lost;
       if (std::pair(rack_bytes(&lost), scarcest->capacity_bytes) <
           std::pair(rack_bytes(scarcest), lost.capacity_bytes))
         scarcest = &lost;
     }
-    outcome.rebuildable_bytes = UINT64_MAX;
     if (largest != nullptr) rebuild(*largest, outcome);
     if (scarcest != largest) rebuild(*scarcest, outcome);
-    if (plan_.data_bytes > outcome.rebuildable_bytes) outcome.rebuild = Rebuild::too_full;
-    return outcome;
+    return true;
   }
 
   void rebuild(const Domain& lost, Outcome& worst) {
@@ -307,6 +336,7 @@ class SchemePlanner {
         static_cast<uint64_t>(std::unique(fatal.begin(), fatal.end()) - fatal.begin());
     const uint64_t count = map_.disks.size();
     if (site_.copies == 2) plan_.fatal_triples = triples_with_pairs(placed_.sets, count);
+    if (site_.has_rooms()) plan_.fatal_triples = 0;
     plan_.triples = count * (count - 1) * (count - 2) / 6;
   }
 

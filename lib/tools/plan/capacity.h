@@ -33,13 +33,14 @@ struct Outcome {
 
 struct SchemePlan {
   uint32_t data_columns = 0;  // 0: copies
-  uint32_t copies = 3;        // 2 on one or two servers
+  uint32_t copies = 3;        // 2 on one or two servers, 4 in two rooms
   std::string why_not;        // the scheme is impossible; all below is 0 then
   std::string warning;        // of placement
   uint32_t set_count = 0;
   uint64_t usable_bytes = 0;  // of data, when the first disk refuses writes
   uint64_t data_bytes = 0;    // what the rebuilds are computed for
   Outcome disk, node, rack;
+  std::optional<Service> room;  // with two rooms; a lost room is never rebuilt
   uint64_t triples = 0, fatal_triples = 0;  // choices of three disks, and those that lose data
 };
 

@@ -101,6 +101,47 @@ bool Hardware::has_racks() const {
   return std::any_of(nodes.begin(), nodes.end(), [](const Node& n) { return !n.rack.empty(); });
 }
 
+std::vector<std::string> Hardware::rooms() const {
+  std::vector<std::string> names;
+  for (const Node& node : nodes)
+    if (!node.room.empty() && std::ranges::count(names, node.room) == 0) names.push_back(node.room);
+  return names;
+}
+
+Status Hardware::fill_two_rooms() {
+  struct Tally {
+    uint64_t bytes = 0, disks = 0, voters = 0;
+  };
+  std::vector<std::string> names = rooms();
+  if (names.size() > 2)
+    return Error(Code::invalid, fmt::format("the nodes are in {} rooms, not in two", names.size()));
+  while (names.size() < 2) names.push_back(fmt::format("new room {}", names.size() + 1));
+  std::map<std::string, Tally> tallies;
+  std::map<std::string, std::string> room_of_rack;
+  const auto count = [&](const Node& node) {
+    Tally& tally = tallies[node.room];
+    for (const Disk& disk : node.disks) tally.bytes += disk.capacity_bytes, ++tally.disks;
+    tally.voters += node.voting ? 1 : 0;
+    if (!node.rack.empty() && !node.room.empty()) room_of_rack[node.rack] = node.room;
+  };
+  const auto needs_room = [](const Node& node) { return node.room.empty() && !node.disks.empty(); };
+  for (const Node& node : nodes)
+    if (!needs_room(node)) count(node);
+  for (Node& node : nodes) {
+    if (!needs_room(node)) continue;
+    const std::string& smaller = names[tallies[names[1]].bytes < tallies[names[0]].bytes ? 1 : 0];
+    node.room = room_of_rack.contains(node.rack) ? room_of_rack[node.rack] : smaller;
+    node.voting = tallies[node.room].voters < 2;
+    count(node);
+  }
+  for (const std::string& name : names)
+    if (tallies[name].disks < 2)
+      return Error(Code::invalid, "each of two rooms needs at least two disks; add nodes or racks");
+  if (tallies[""].voters > 0) return {};
+  notes.emplace_back("a witness in a third place is assumed");
+  return add("new witness", has_racks() ? "witness" : "", {0, 0});
+}
+
 Status Hardware::add(const std::string& name, const std::string& rack, Drives drives) {
   Node* node = nullptr;
   for (Node& known : nodes) {
@@ -153,6 +194,7 @@ Hardware hardware_of_cluster(const api::Value& layout, const api::Value& placeme
     Hardware::Node& node = hardware.nodes.emplace_back();
     node.name = given["name"].text_or_empty();
     node.rack = given["faultSet"].text_or_empty();
+    node.room = given["room"].text_or_empty();
     node.voting = given["voting"].boolean_or_false();
     std::map<std::string, uint32_t> drives;  // by serial number
     for (const api::Value& disk : given["disks"].elements()) {

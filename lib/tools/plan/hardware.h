@@ -29,6 +29,7 @@ struct Hardware {
     std::string rack;  // its fault set; empty: the node is its own
     bool voting = true;
     std::vector<Disk> disks;
+    std::string room{};  // empty: it is in neither of two rooms
   };
   std::vector<Node> nodes;
   bool has_hard_disks = false;  // all of its drives, each with a journal
@@ -39,6 +40,7 @@ struct Hardware {
   size_t disk_count() const;
   uint64_t capacity_bytes() const;
   bool has_racks() const;
+  std::vector<std::string> rooms() const;  // their names, each once
 
   // Adds drives to the node, which is created if need be. A large drive becomes several disks, as
   // sp-setup splits it. An empty `rack` is the one that the node has. Code::invalid beyond a limit,
@@ -47,6 +49,10 @@ struct Hardware {
   // Adds equal nodes. `racks`: how many new ones, or names with commas between them. The nodes go
   // to the racks in turn.
   Status add_nodes(uint64_t count, const std::vector<Drives>& drives, std::string_view racks);
+  // Puts each node that has disks and no room into the smaller of two rooms, with its whole rack.
+  // Such a node votes only while its room has fewer than two votes. Adds a witness if there is none.
+  // Code::invalid with more than two rooms, or if a room has fewer than two disks.
+  Status fill_two_rooms();
 };
 
 // From the answers to SpLayout and, unless it is null, PlacementGroupDescribe. Only disks that are

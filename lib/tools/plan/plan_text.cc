@@ -41,6 +41,7 @@ std::string time_text(uint64_t seconds) {
 
 std::string chance_text(const SchemePlan& plan) {
   if (plan.triples == 0) return "-";
+  if (plan.fatal_triples == 0) return "never";
   if (plan.fatal_triples * 100 >= plan.triples)
     return fmt::format("{:.1f} %", 100.0 * static_cast<double>(plan.fatal_triples) /
                                        static_cast<double>(plan.triples));
@@ -57,7 +58,7 @@ std::string for_programs(const Hardware& hardware, const std::vector<SchemePlan>
     for (const char* key : {"Loss", "Rebuild", "Rebuildable", "RebuildSeconds"})
       columns.push_back({failure.name + key, key});
   for (const char* key :
-       {"fatalTriples", "triples", "note", "nodeMemoryLeast", "nodeMemoryMost", "nodeJournalBytes"})
+       {"fatalTriples", "triples", "note", "nodeMemoryLeast", "nodeMemoryMost", "nodeJournalBytes", "roomLoss"})
     columns.push_back({key, key});
   cli::Table table(std::move(columns));
   const NodeNeeds needs = needs_of_largest_node(hardware);
@@ -82,6 +83,7 @@ std::string for_programs(const Hardware& hardware, const std::vector<SchemePlan>
     row.emplace_back(plan.triples);
     row.emplace_back(possible ? plan.warning : plan.why_not);
     row.insert(row.end(), {needs.memory_least, needs.memory_most, needs.journal_bytes});
+    row.emplace_back(plan.room ? word_for(*plan.room) : "");
     table.add(std::move(row));
   }
   return table.format(output);
@@ -117,6 +119,8 @@ std::string for_people(const Hardware& hardware, const std::vector<SchemePlan>& 
       return (plan.*of).rebuildable_bytes == 0 ? "-" : time_text((plan.*of).rebuild_s);
     });
   }
+  if (plans.front().room)
+    line("loss of a room", [](const SchemePlan& plan) { return word_for(*plan.room); });
   line("3 failed disks lose data", chance_text);
   if (output.no_header) return table.format(output);
   std::string text = fmt::format("Nodes: {}. Disks: {}. Capacity after formatting: {}.\n\n{}",

@@ -190,14 +190,22 @@ TEST_CASE("two rooms: a room may stop only while the other one and the witness a
 TEST_CASE("two rooms: four copies go without erasure coding and without special places") {
   TwoRoomsBench bench;
   bench.post("PlacementGroupUpdate/near", R"({"addDisks":[10,11,20,21]})");
-  CHECK(bench.refuses("SpTemplateErasure/t", R"({"scheme":"2+2"})", "cop"));
-  CHECK(bench.refuses("VolumeTemplateUpdate/t", R"({"placeTail":"near"})", "room"));
-  CHECK(bench.refuses("VolumeTemplateUpdate/t", R"({"placeHead":"near"})", "room"));
+  CHECK(bench.refuses("SpTemplateErasure/t", R"({"scheme":"2+2"})", "across two rooms"));
+  CHECK(bench.refuses("VolumeTemplateUpdate/t", R"({"placeTail":"near"})", "leave out --place-head"));
+  CHECK(bench.refuses("VolumeTemplateUpdate/t", R"({"placeHead":"near"})", "leave out --place-head"));
   CHECK(bench.refuses("VolumeTemplateCreate", R"({"name":"u","placeAll":"near","replication":4})",
-                      "room"));
+                      "two disks of room west"));
   CHECK(bench.refuses("VolumeTemplateCreate", R"({"name":"u","placeAll":"ssd","replication":5})",
                       "replication"));
   bench.post("VolumeTemplateCreate", R"({"name":"u","placeAll":"ssd","replication":4})");
+}
+
+TEST_CASE("two rooms: a fourth copy is refused with the advice to name the rooms") {
+  StateBench bench(map::level_of_rooms);
+  const std::string four = R"({"replication":4,"dryRun":true})";
+  CHECK(mentions(bench.call("POST", "VolumeTemplateUpdate/t", four), "need exactly two rooms"));
+  name_two_rooms(bench);
+  bench.post("VolumeTemplateUpdate/t", four);
 }
 
 TEST_CASE("two rooms: a drained disk gives its copies to its own room") {
