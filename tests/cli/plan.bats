@@ -29,7 +29,23 @@ figure() { jq -r --arg scheme "$1" ".[] | select(.scheme == \$scheme) | $2" <<<"
   assert_equal "${lines[0]//$'\t'/ }" "scheme possible nodes disks capacity diskSets usable data \
 diskLoss diskRebuild diskRebuildable diskRebuildSeconds nodeLoss nodeRebuild nodeRebuildable nodeRebuildSeconds \
 rackLoss rackRebuild rackRebuildable rackRebuildSeconds fatalTriples triples note \
-nodeMemoryLeast nodeMemoryMost nodeJournalBytes"
+nodeMemoryLeast nodeMemoryMost nodeJournalBytes roomLoss"
+}
+
+@test "two rooms keep four copies, and rebuild only within a room" {
+  run sp-plan hardware --nodes 4 --drives 2x1TB --two-rooms --json
+  assert_success
+  assert_equal "$(figure '4 copies' '[.nodes, .roomLoss, .nodeLoss, .nodeRebuild, .fatalTriples] | join(" ")')" '5 read-write read-write no-spare 0'
+  assert_equal "$(figure '4 copies' '.usable * 100 / .capacity | round')" 24
+  assert_equal "$(figure 2+2 .note)" 'does not work across two rooms'
+  run sp-plan hardware --nodes 6 --drives 1TB --two-rooms --data 100GB
+  assert_line --regexp '^loss of a room +read-write +- +- +-$'
+  refute_output --partial no-spare
+  run sp-plan hardware --nodes 5 --drives 1TB --two-rooms --data 100GB --json
+  assert_equal "$(figure '4 copies' '.roomLoss + " " + .diskRebuild')" 'read-write no-spare'
+  run sp-plan hardware --nodes 3 --drives 1TB --two-rooms
+  assert_failure 2
+  assert_output --partial 'each of two rooms needs at least two disks'
 }
 
 @test "a file from a spreadsheet gives the plan that options give" {

@@ -83,6 +83,7 @@ Site::Site(const Hardware& hardware) {
     map.nodes[id].room = given.room;
     map.services[server] = {.id = server, .up = true};
     Domain &node = nodes.emplace_back(empty), &rack = fault_sets[fault_set];
+    if (!given.disks.empty()) rack.room = room;
     if (given.voting) ++voters, ++node.voters, ++rack.voters;
     if (given.voting && !given.room.empty()) ++rooms[room].voters;
     std::map<uint32_t, size_t> drive_places;
