@@ -115,6 +115,17 @@ add_delta() { # address, drive
   wait_for 'is_up 401'
   sp-placement add all 401
 }
+add_witness() { # address
+  for file in "$SP_CONFIG" "$dir/etc4/sp.toml"; do
+    printf '\n[node.5]\nname = "omega"\naddress = "%s"\nbeacon_port = %d\nstate_dir = "%s/state5"\n' "$1" "$port" "$kept" >>"$file"
+  done
+  mkdir "$kept/state5"
+  sp-node add 5 omega "$1:$port" --no-vote
+  sp-node invite 5 --roles voter | SP_NODE=5 sp-node join -
+  SP_NODE=5 systemctl start sp-beacon
+  wait_for 'sp-node list 5 --format=tsv | grep -w up'
+  sp-node voting 5 yes
+}
 replace_disk() { # disk of beta, drive
   local medium
   medium=$(sp-disk show 101 --json | jq -r 'if .ssd then "ssd" else "hdd" end')
@@ -143,6 +154,10 @@ upgrade_beta() { # package
 sp-watch() { [[ $("$root/cmd/sp-watch.sh" "$@" --help) == *$'\n'"  $1  "* ]] || fail "sp-watch refuses: $*"; }
 sp-setup() {
   "$root/cmd/sp-setup.sh" "$@" --help >/dev/null
+  case $* in
+    '--add --witness '*) add_witness "$3"; return ;;
+    *--room*) return ;;
+  esac
   case $1 in
     --add) add_delta "${2%,*}" "${2#*,}"; return ;;
     --upgrade) upgrade_beta "$2"; return ;;
@@ -309,6 +324,18 @@ run_block Recover
 holds web1 tuesday
 run_block Recover
 cmp images/web1.raw "$dir/tuesday"
+
+run_block 'Two rooms'
+printed 'loss of a room +read-write'
+for volume in db1-data db1-log; do sp-volume delete "$volume" --yes --now >/dev/null; done
+sp-template delete db1 --yes >/dev/null
+sed -i 's/^\[node\.[12]\]$/&\nroom = "east"/; s/^\[node\.[34]\]$/&\nroom = "west"/' "$SP_CONFIG" "$dir/etc4/sp.toml"
+run_block 'Two rooms'
+printed '^room +west: 2 of 2 nodes up'
+! grep ROOM-SETUP "$dir/block.log" || fail "the converted cluster would not survive the loss of a room"
+run_block 'Two rooms'
+printed 'room west is in maintenance'
+holds web1 tuesday
 
 [ -z "$(open_points)" ] || fail "the guide has opened: $(open_points)"
 [ "$blocks_run" -eq "$(wc -l <"$dir/sections")" ] || fail "the guide has blocks after block $blocks_run, which this test does not run"

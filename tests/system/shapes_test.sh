@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# shapes_test.sh: a cluster grows from one server to two with a witness, and to three, under a load that verifies. No request fails, and a snapshot of the first
+# shapes_test.sh: a cluster grows from one server to two with a witness, to three, and to two rooms, under a load that verifies. No request fails, and a snapshot of the first
 # day stays the same. Two servers meet each failure that sp-guarantees(7) lists for them. `make soak` runs it. It needs root, for a network of its own.
 # The load runs on node 9, which has no disks and no vote. The witness is node 8.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what one_cluster.sh and upgrades.sh set and use
@@ -195,10 +195,29 @@ three_servers() {
   is_whole "three servers"
 }
 
+# rooms_test.sh has their failures.
+two_rooms() {
+  chapter "two rooms"
+  add_node 4 yes 401 402
+  sed -i 's/^\[node\.[12]\]$/&\nroom = "east"/; s/^\[node\.[34]\]$/&\nroom = "west"/' "$SP_CONFIG"
+  sp-node reload >/dev/null
+  wait_for 'has_finding "warning ROOM-SETUP template demo spreads 3 copies"'
+  sp-template update demo --copies 4 >/dev/null 2>&1
+  at_rest
+  copies_are 4 2 || fail "two rooms: $(sp-template show demo)"
+  ! has_finding ROOM-SETUP || fail "two rooms: $(findings)"
+  cluster kill 1
+  cluster kill 2
+  load_goes_on
+  is_whole "without the room of the first day"
+  comes_back 1 2
+}
+
 one_server
 two_servers
 failures_of_two_servers
 three_servers
+two_rooms
 stop_load
 check_load
 check_and_stop
