@@ -98,7 +98,8 @@ _sp_options() { # command, verb: its options, one a line
     "sp-grant prepare") printf '%s\n' --help '--user=NAME' ;;
     "sp-host ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-host list") printf '%s\n' --help ;;
-    "sp-host add") printf '%s\n' '--for=DURATION' --help '--id=N' ;;
+    "sp-host add") printf '%s\n' '--for=DURATION' --help '--id=N' '--room=NAME' ;;
+    "sp-host room") printf '%s\n' --help ;;
     "sp-host join") printf '%s\n' --help --replace ;;
     "sp-host invite") printf '%s\n' '--for=DURATION' --help ;;
     "sp-host rotate-key") printf '%s\n' --help ;;
@@ -115,13 +116,13 @@ _sp_options() { # command, verb: its options, one a line
     "sp-nfs ") printf '%s\n' '--config=PATH' --help '--node=N' --release --show-config '--spin=DURATION' --verbose --version '--way=ublk|nbd|fuse' ;;
     "sp-node ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-node list") printf '%s\n' --help ;;
-    "sp-node add") printf '%s\n' '--fault-set=NAME' --help --no-vote ;;
+    "sp-node add") printf '%s\n' '--fault-set=NAME' --help --no-vote '--room=NAME' ;;
     "sp-node remove") printf '%s\n' --dry-run --force --help --yes ;;
     "sp-node forget-server") printf '%s\n' --help ;;
     "sp-node voting") printf '%s\n' --help ;;
     "sp-node raise-level") printf '%s\n' --help --no-healing --no-splitting ;;
-    "sp-node check-stop") printf '%s\n' --help ;;
-    "sp-node maintenance") printf '%s\n' '--description=TEXT' --end '--for=DURATION' --force --help ;;
+    "sp-node check-stop") printf '%s\n' --help '--room=NAME' ;;
+    "sp-node maintenance") printf '%s\n' '--description=TEXT' --end '--for=DURATION' --force --help '--room=NAME' ;;
     "sp-node networks") printf '%s\n' --help ;;
     "sp-node drain-network") printf '%s\n' --end --help ;;
     "sp-node reload") printf '%s\n' --help ;;
@@ -141,8 +142,8 @@ _sp_options() { # command, verb: its options, one a line
     "sp-placement rename") printf '%s\n' --help ;;
     "sp-placement delete") printf '%s\n' --dry-run --help --yes ;;
     "sp-plan ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
-    "sp-plan hardware") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --hard-disks --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' ;;
-    "sp-plan cluster") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --hard-disks --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' ;;
+    "sp-plan hardware") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --hard-disks --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' --two-rooms ;;
+    "sp-plan cluster") printf '%s\n' '--data=SIZE' '--disk-sets=N' '--drive-speed=SPEED' '--drives=DRIVES' '--file=PATH' --hard-disks --help '--network-speed=SPEED' '--nodes=N' '--racks=RACKS' --two-rooms ;;
     "sp-replicate ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-replicate key") printf '%s\n' --help '--host-key=PATH' ;;
     "sp-replicate site") printf '%s\n' --dry-run --help --yes ;;
@@ -336,7 +337,7 @@ _sp_verbs() { # command: its verbs
     sp-drive) echo list show advise serve release reset ;;
     sp-encrypt) echo status start pause resume new-recovery-key set-recovery-key check-recovery-key public-key new-secret rotate-secret adopt erase ;;
     sp-grant) echo list serve prepare ;;
-    sp-host) echo list add join invite rotate-key remove ;;
+    sp-host) echo list add room join invite rotate-key remove ;;
     sp-kv) echo list get set unset create delete ;;
     sp-node) echo list add remove forget-server voting raise-level check-stop maintenance networks drain-network reload jobs keys roles rotate-key revoke invite join ;;
     sp-placement) echo list show add remove rename delete ;;
