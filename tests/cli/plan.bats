@@ -14,6 +14,13 @@ figure() { jq -r --arg scheme "$1" ".[] | select(.scheme == \$scheme) | $2" <<<"
   assert_equal "$(figure 2+2 .possible)" false
 }
 
+@test "two servers keep two copies, and go on without one of them if they have a witness" {
+  run sp-plan hardware --nodes 2 --drives 1TB --json
+  assert_equal "$(figure '2 copies' .nodeLoss)" no-quorum
+  run sp-plan hardware --nodes 2 --drives 1TB --witness --json
+  assert_equal "$(figure '2 copies' .nodeLoss)" read-write
+}
+
 @test "the table has the schemes side by side, and says why one is impossible" {
   run sp-plan hardware --nodes 14 --drives 2x3.84TB --racks 7 --data 1PB
   assert_success
@@ -29,7 +36,23 @@ figure() { jq -r --arg scheme "$1" ".[] | select(.scheme == \$scheme) | $2" <<<"
   assert_equal "${lines[0]//$'\t'/ }" "scheme possible nodes disks capacity diskSets usable data \
 diskLoss diskRebuild diskRebuildable diskRebuildSeconds nodeLoss nodeRebuild nodeRebuildable nodeRebuildSeconds \
 rackLoss rackRebuild rackRebuildable rackRebuildSeconds fatalTriples triples note \
-nodeMemoryLeast nodeMemoryMost nodeJournalBytes"
+nodeMemoryLeast nodeMemoryMost nodeJournalBytes roomLoss"
+}
+
+@test "two rooms keep four copies, and rebuild only within a room" {
+  run sp-plan hardware --nodes 4 --drives 2x1TB --two-rooms --json
+  assert_success
+  assert_equal "$(figure '4 copies' '[.nodes, .roomLoss, .nodeLoss, .nodeRebuild, .fatalTriples] | join(" ")')" '5 read-write read-write no-spare 0'
+  assert_equal "$(figure '4 copies' '.usable * 100 / .capacity | round')" 24
+  assert_equal "$(figure 2+2 .note)" 'does not work across two rooms'
+  run sp-plan hardware --nodes 6 --drives 1TB --two-rooms --data 100GB
+  assert_line --regexp '^loss of a room +read-write +- +- +-$'
+  refute_output --partial no-spare
+  run sp-plan hardware --nodes 5 --drives 1TB --two-rooms --data 100GB --json
+  assert_equal "$(figure '4 copies' '.roomLoss + " " + .diskRebuild')" 'read-write no-spare'
+  run sp-plan hardware --nodes 3 --drives 1TB --two-rooms
+  assert_failure 2
+  assert_output --partial 'each of two rooms needs at least two disks'
 }
 
 @test "a file from a spreadsheet gives the plan that options give" {
@@ -61,7 +84,7 @@ nodeMemoryLeast nodeMemoryMost nodeJournalBytes"
 --nodes 64 --drives 1TB|--nodes
 --nodes 63 --drives 66x1TB|at most 4095 disks
 --nodes 63 --drives 33x15.36TB|each of these drives becomes 2
---nodes 2 --drives 1TB|at least 3 disks
+--nodes 1 --drives 1TB|at least 2 disks
 --nodes 3 --drives 1TB --racks 4|1 to 3 racks
 --nodes 3 --drives 1TB --disk-sets 100|not a power of two
 --nodes 3 --drives 1TB --network-speed 25G|is not a speed
