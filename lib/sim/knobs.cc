@@ -98,6 +98,8 @@ void Knobs::fit_to_rooms(const Pins& pins) {
       {Knob::witness, 1},
       {Knob::copies, 3},
       {Knob::older, 0},
+      {Knob::small, 0},
+      {Knob::copies_ms, 0},
       {Knob::beyond, 0},
       {Knob::coding, 0},
       {Knob::drill, 0},
@@ -105,7 +107,7 @@ void Knobs::fit_to_rooms(const Pins& pins) {
   if (!pins.contains(Knob::rooms)) {
     for (const auto& [knob, needed] : needs)
       if (pins.contains(knob) && value(knob) != needed) rooms = 0;
-    for (const Knob rare : {Knob::coding, Knob::drill, Knob::slots})
+    for (const Knob rare : {Knob::coding, Knob::drill, Knob::slots, Knob::small})
       if (value(rare) > 0) rooms = 0;
   }
   if (rooms == 0) return;

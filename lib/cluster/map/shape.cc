@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <bit>
 
+#include "cluster/map/rooms.h"
+
 namespace sp::map {
 
 NodeMask nodes_with_disks(const Map& map) {
@@ -20,6 +22,7 @@ NodeId only_server(const Map& map) {
 }
 
 NodeMask first_side(const Map& map) {
+  if (const std::string_view room = first_room(map); !room.empty()) return nodes_in(map, room);
   const NodeMask servers = nodes_with_disks(map);
   return std::popcount(servers) == 2 ? mask_of(nodes_of(servers).front()) : 0;
 }

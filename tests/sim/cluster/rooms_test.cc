@@ -86,6 +86,18 @@ TEST_CASE("rooms: after a cut the first one goes on, unless only the second has 
   CHECK_EQ(TwoRooms::text_of(rooms.drill.check_rest()), "");
 }
 
+TEST_CASE("rooms: the first one takes the lead back when all has been well for a minute") {
+  ClusterSetup setup = in_two_rooms();
+  setup.work.think_mean = 1s;
+  TwoRooms rooms(1, setup);
+  rooms.elect("west");
+  const auto leads_in_east = [&cluster = rooms.cluster] {
+    return cluster.leader() != nullptr && cluster.leader()->room == "east";
+  };
+  CHECK_FALSE(rooms.cluster.world.run_until(leads_in_east, 50s));
+  CHECK(rooms.cluster.world.run_until(leads_in_east, 20s));
+}
+
 TEST_CASE("rooms: a small write crosses the link once, and a read of settled blocks never") {
   ClusterSetup setup = in_two_rooms();
   setup.shortcuts = Shortcuts();

@@ -17,7 +17,7 @@ map::PutNode in_room(NodeId node, const std::string& room) {
   return command;
 }
 
-map::PutTemplate with_copies(uint8_t copies) {
+map::PutTemplate template_of(uint8_t copies) {
   map::PutTemplate command = put_template("t", 0);
   command.create = false;
   command.row.copies = copies;
@@ -49,7 +49,7 @@ struct RoomWorld : World {
     }
   }
   void convert() {
-    done(with_copies(4));
+    done(template_of(4));
     finish_moves();
   }
   void check_two_and_two() const {
@@ -93,17 +93,17 @@ TEST_CASE("rooms: four copies need the level, two rooms, and one placement group
   World old;
   old.done(map::RaiseFeatureLevel{map::level_of_rooms - 1});
   CHECK_FALSE(old.apply(in_room(1, "east")).status.ok());
-  old.refused(with_copies(4), Code::invalid, "need feature level 12");
+  old.refused(template_of(4), Code::invalid, "need feature level 12");
   RoomWorld world(4);
-  world.refused(with_copies(5), Code::invalid, "4 in two rooms");
+  world.refused(template_of(5), Code::invalid, "4 in two rooms");
   world.refused(in_room(4, "a b"), Code::refused, "letters");
   world.done(in_room(4, "north"));
-  world.refused(with_copies(4), Code::refused, "exactly two rooms");
+  world.refused(template_of(4), Code::refused, "exactly two rooms");
   world.done(in_room(4, ""));
-  world.refused(with_copies(4), Code::refused, "disk 40 is on node 4, which is in no room");
+  world.refused(template_of(4), Code::refused, "disk 40 is on node 4, which is in no room");
   world.done(in_room(4, "west"));
   world.done(map::UpdatePlacementGroup{.name = "few", .add = {10, 20, 30}});
-  map::PutTemplate other = with_copies(4);
+  map::PutTemplate other = template_of(4);
   other.row.place_tail = "few";
   world.refused(other, Code::refused, "--place-tail");
   other.row.place_all = "few";
