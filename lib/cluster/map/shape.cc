@@ -22,7 +22,7 @@ NodeId only_server(const Map& map) {
 }
 
 NodeMask first_side(const Map& map) {
-  if (const std::string_view room = first_room(map); !room.empty()) return nodes_in(map, room);
+  if (has_two_rooms(map)) return nodes_in(map, first_room(map));
   const NodeMask servers = nodes_with_disks(map);
   return std::popcount(servers) == 2 ? mask_of(nodes_of(servers).front()) : 0;
 }
