@@ -94,7 +94,8 @@ Status print_plan(plan::Hardware hardware, const Values& v, const cli::OutputOpt
       return std::move(added).error().with(v.file);
   }
   if (v.nodes) SP_CHECK(hardware.add_nodes(*v.nodes, v.drives, v.racks));
-  if (v.has_witness) SP_CHECK(hardware.add("new witness", hardware.has_racks() ? "witness" : "", {0, 0}));
+  if (v.has_witness)
+    SP_CHECK(hardware.add("new witness", hardware.has_racks() ? "witness" : "", {0, 0}));
   if (v.has_rooms || hardware.rooms().size() == 2)
     SP_CHECK(hardware.fill_two_rooms());
   else if (hardware.has_racks() && hardware.nodes.size() > known_nodes)

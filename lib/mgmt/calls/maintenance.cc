@@ -1,5 +1,5 @@
-// Calls about nodes and rooms that are to be stopped for a while: whether they may be, and for how long
-// nobody is to miss them.
+// Calls about nodes and rooms that are to be stopped for a while: whether they may be, and for how
+// long nobody is to miss them.
 #include <fmt/format.h>
 
 #include "api/calls/nodes.h"
@@ -19,7 +19,8 @@ void put_texts(Json& json, std::string_view name, const std::vector<std::string>
 }
 
 // Without reports, the map alone decides.
-StopTexts judge_stop(const map::Map& map, const Result<Reports>& reports, const map::StopCheck& check) {
+StopTexts judge_stop(const map::Map& map, const Result<Reports>& reports,
+                     const map::StopCheck& check) {
   StopTexts texts = stop_texts(map, check);
   for (const NodeId id : check.nodes)
     if (std::string problem = reports.ok() ? start_problem_text(*reports, map.nodes.at(id)) : "";
@@ -38,9 +39,9 @@ Status check_may_stop(const map::Map& map, const Result<Reports>& reports,
 
 Status check_is_room(const map::Map& map, const std::string& room) {
   if (!room.empty() && map::nodes_in(map, room) != 0) return {};
-  return Error(Code::not_found,
-               fmt::format("no node is in room '{}'; 'sp-node list' shows the rooms",
-                           room.substr(0, 128)));
+  return Error(
+      Code::not_found,
+      fmt::format("no node is in room '{}'; 'sp-node list' shows the rooms", room.substr(0, 128)));
 }
 
 // Into an open object.

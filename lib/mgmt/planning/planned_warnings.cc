@@ -48,23 +48,23 @@ void add_maintenance(const map::Map& map, int64_t now_ms, Findings& findings) {
     const std::string why = row.description.empty() ? "" : ", " + row.description;
     if (map::is_in_maintenance(row, now_ms)) {
       const std::string_view room = map::room_of_node(map, id);
-      const std::string text = fmt::format(
-          "{} is in maintenance until {}{}",
-          map::is_room_in_maintenance(map, room, now_ms) ? fmt::format("room {}", room)
-                                                         : fmt::format("node {}", id),
-          time_text(row.until_ms), why);
+      const std::string text =
+          fmt::format("{} is in maintenance until {}{}",
+                      map::is_room_in_maintenance(map, room, now_ms) ? fmt::format("room {}", room)
+                                                                     : fmt::format("node {}", id),
+                      time_text(row.until_ms), why);
       const auto same = std::ranges::find_if(notes, [&](auto& note) { return note.first == text; });
       (same == notes.end() ? notes.emplace_back(text, std::vector<NodeId>()) : *same)
           .second.push_back(id);
-    }
-    else if (now_ms - row.until_ms < overdue_told_ms && lacks_something(map, id))
+    } else if (now_ms - row.until_ms < overdue_told_ms && lacks_something(map, id))
       findings
           .warn(FindingCode::maintenance,
                 fmt::format("the maintenance of node {} was to end at {}{}: it is not back", id,
                             time_text(row.until_ms), why))
           .of_node(id);
   }
-  for (const auto& [text, nodes] : notes) findings.note(FindingCode::maintenance, text).of_nodes(nodes);
+  for (const auto& [text, nodes] : notes)
+    findings.note(FindingCode::maintenance, text).of_nodes(nodes);
 }
 
 std::string sets_and_columns(uint64_t sets, uint64_t columns) {

@@ -112,7 +112,8 @@ std::string stopped_text(const map::StopCheck& check) {
 StopTexts stop_texts(const map::Map& map, const map::StopCheck& check) {
   StopTexts texts;
   const auto stops = [&check](NodeId node) { return std::ranges::count(check.nodes, node) > 0; };
-  for (const auto& hanging : check.hanging) texts.reasons.push_back(text_of(map, hanging, !check.room.empty()));
+  for (const auto& hanging : check.hanging)
+    texts.reasons.push_back(text_of(map, hanging, !check.room.empty()));
   for (const auto& hanging : check.hanging_bands) texts.reasons.push_back(text_of(hanging));
   if (check.quorum_hangs()) {
     std::string text = fmt::format("{} of {} voting nodes would be left, and {} are needed",

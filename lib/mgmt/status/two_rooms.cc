@@ -80,9 +80,9 @@ class RoomSetup {
       const Side &room = rooms_[index], &other = rooms_[1 - index];
       const size_t others = other.voters.size() + outside_.voters.size();
       if (room.voters.size() < others) continue;
-      Finding& finding = warn(fmt::format("room {} has {} of the {} votes, so its loss stops all I/O",
-                                          room.name, room.voters.size(),
-                                          room.voters.size() + others));
+      Finding& finding =
+          warn(fmt::format("room {} has {} of the {} votes, so its loss stops all I/O", room.name,
+                           room.voters.size(), room.voters.size() + others));
       finding.of_nodes(room.voters);
       finding.advise(": give both rooms the same number of votes, for example with ",
                      other.may_vote.empty() ? cures::take_vote(room.voters.back())
@@ -159,9 +159,10 @@ class RoomSetup {
         FindingCode::single_point,
         "the cluster survives the loss of one room or of the witness, but not of both; while a "
         "room is down, the loss of one more disk or vote may stop writes" +
-            (stopping.empty() ? ""
-                              : fmt::format("; the loss of a room stops the writes to template{} {}",
-                                            stopping.size() == 1 ? "" : "s", some_of(stopping))));
+            (stopping.empty()
+                 ? ""
+                 : fmt::format("; the loss of a room stops the writes to template{} {}",
+                               stopping.size() == 1 ? "" : "s", some_of(stopping))));
   }
 
  private:
@@ -181,8 +182,9 @@ class RoomSetup {
         return;
       }
     }
-    Finding& finding = warn("no node outside the two rooms votes, so the loss of a room may stop "
-                            "all I/O: ");
+    Finding& finding = warn(
+        "no node outside the two rooms votes, so the loss of a room may stop "
+        "all I/O: ");
     if (outside_.may_vote.empty())
       finding.text += "add a witness in a third place";
     else
@@ -190,7 +192,8 @@ class RoomSetup {
                      cures::let_vote(outside_.may_vote.front()));
   }
 
-  // Whether `holds` for the disks of each set and band of the template, and the number that it needs.
+  // Whether `holds` for the disks of each set and band of the template, and the number that it
+  // needs.
   bool all_places(const map::Template& row, const auto& holds) const {
     for (auto at = map_.sets.lower_bound({row.group, 0});
          at != map_.sets.end() && at->first.group == row.group; ++at)
@@ -201,8 +204,9 @@ class RoomSetup {
     return true;
   }
   uint32_t count_outside(const Side& room, const std::vector<DiskId>& disks) const {
-    return static_cast<uint32_t>(std::ranges::count_if(
-        disks, [&](DiskId disk) { return disk != 0 && map::room_of_disk(map_, disk) != room.name; }));
+    return static_cast<uint32_t>(std::ranges::count_if(disks, [&](DiskId disk) {
+      return disk != 0 && map::room_of_disk(map_, disk) != room.name;
+    }));
   }
   bool survives_either_room(const map::Template& row) const {
     return all_places(row, [this](const std::vector<DiskId>& disks, uint32_t needed) {

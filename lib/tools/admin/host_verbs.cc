@@ -25,7 +25,8 @@ std::string call_on_host(const char* call, const HostValues& values) {
 
 Status add_client_host(Remote& remote, const HostValues& values) {
   const auto id = static_cast<NodeId>(values.number.value_or(0));
-  return print_new_ticket(remote, api::SpHostAdd{.name = values.host, .id = id, .room = values.room}, values.valid_for);
+  return print_new_ticket(
+      remote, api::SpHostAdd{.name = values.host, .id = id, .room = values.room}, values.valid_for);
 }
 
 int set_room_of_host(Remote& remote, const HostValues& values) {

@@ -1,4 +1,5 @@
-// The verbs of sp-node for planned work: may the node or room be stopped, and for how long it is away.
+// The verbs of sp-node for planned work: may the node or room be stopped, and for how long it is
+// away.
 #pragma once
 #include <chrono>
 #include <string>

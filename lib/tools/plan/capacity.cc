@@ -245,7 +245,8 @@ class SchemePlanner {
     if (outcome.service == Service::data_loss) return {outcome.service, Rebuild::data_loss};
     outcome.rebuildable_bytes = UINT64_MAX;
     for (size_t room = 0; room < site_.rooms.size(); ++room)
-      if (!rebuild_in(room, domains, outcome)) return {outcome.service, Rebuild::too_few_fault_sets};
+      if (!rebuild_in(room, domains, outcome))
+        return {outcome.service, Rebuild::too_few_fault_sets};
     if (plan_.data_bytes > outcome.rebuildable_bytes) outcome.rebuild = Rebuild::too_full;
     return outcome;
   }
@@ -262,7 +263,8 @@ class SchemePlanner {
     for (const Domain& lost : domains) {
       if (lost.disks.empty() || lost.room != room) continue;
       if (site_.fault_sets_without(lost) < needed || site_.nodes_without(lost) < nodes_needed ||
-          site_.rooms[room].disks.size() - lost.disks.size() < wanted || site_.drives.size() <= width())
+          site_.rooms[room].disks.size() - lost.disks.size() < wanted ||
+          site_.drives.size() <= width())
         return false;
       if (largest == nullptr) largest = scarcest = &lost;
       if (lost.capacity_bytes > largest->capacity_bytes) largest = &lost;

@@ -40,7 +40,7 @@ struct SchemePlan {
   uint64_t usable_bytes = 0;  // of data, when the first disk refuses writes
   uint64_t data_bytes = 0;    // what the rebuilds are computed for
   Outcome disk, node, rack;
-  std::optional<Service> room;  // with two rooms; a lost room is never rebuilt
+  std::optional<Service> room;              // with two rooms; a lost room is never rebuilt
   uint64_t triples = 0, fatal_triples = 0;  // choices of three disks, and those that lose data
 };
 

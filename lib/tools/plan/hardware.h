@@ -50,8 +50,8 @@ struct Hardware {
   // to the racks in turn.
   Status add_nodes(uint64_t count, const std::vector<Drives>& drives, std::string_view racks);
   // Puts each node that has disks and no room into the smaller of two rooms, with its whole rack.
-  // Such a node votes only while its room has fewer than two votes. Adds a witness if there is none.
-  // Code::invalid with more than two rooms, or if a room has fewer than two disks.
+  // Such a node votes only while its room has fewer than two votes. Adds a witness if there is
+  // none. Code::invalid with more than two rooms, or if a room has fewer than two disks.
   Status fill_two_rooms();
 };
 

@@ -58,8 +58,8 @@ std::string for_programs(const Hardware& hardware, const std::vector<SchemePlan>
   for (const Failure& failure : failures())
     for (const char* key : {"Loss", "Rebuild", "Rebuildable", "RebuildSeconds"})
       columns.push_back({failure.name + key, key});
-  for (const char* key :
-       {"fatalTriples", "triples", "note", "nodeMemoryLeast", "nodeMemoryMost", "nodeJournalBytes", "roomLoss"})
+  for (const char* key : {"fatalTriples", "triples", "note", "nodeMemoryLeast", "nodeMemoryMost",
+                          "nodeJournalBytes", "roomLoss"})
     columns.push_back({key, key});
   cli::Table table(std::move(columns));
   const NodeNeeds needs = needs_of_largest_node(hardware);

@@ -22,7 +22,8 @@ inline void name_two_rooms(StateBench& bench) {
 inline void form_two_rooms(StateBench& bench) {
   name_two_rooms(bench);
   bench.agree(map::DeleteTemplate{"t"});
-  bench.post("VolumeTemplateCreate", R"({"name":"t","placeAll":"ssd","replication":4,"diskSets":64})");
+  bench.post("VolumeTemplateCreate",
+             R"({"name":"t","placeAll":"ssd","replication":4,"diskSets":64})");
   bench.complete_recoveries();
   bench.agree(map::SetHealing{});
 }

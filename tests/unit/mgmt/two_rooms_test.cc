@@ -144,8 +144,9 @@ TEST_CASE("two rooms: a lost room is one finding") {
   bench.agree(map::NodeDown{4});
   CHECK(bench.findings("ROOM-DOWN").empty());
   bench.agree(map::NodeDown{3});
-  const Value lost = bench.only("ROOM-DOWN", "room west is down, with disks 30, 31, 40, 41, and "
-                                             "room east serves alone; nodes 3, 4 do not answer");
+  const Value lost = bench.only("ROOM-DOWN",
+                                "room west is down, with disks 30, 31, 40, 41, and "
+                                "room east serves alone; nodes 3, 4 do not answer");
   CHECK(lost["urgent"].boolean_or_false());
   CHECK(bench.findings("FAULT-SETS-DOWN").empty());
   bench.only("NODE-DOWN", "quorum hangs");
@@ -191,8 +192,10 @@ TEST_CASE("two rooms: four copies go without erasure coding and without special 
   TwoRoomsBench bench;
   bench.post("PlacementGroupUpdate/near", R"({"addDisks":[10,11,20,21]})");
   CHECK(bench.refuses("SpTemplateErasure/t", R"({"scheme":"2+2"})", "across two rooms"));
-  CHECK(bench.refuses("VolumeTemplateUpdate/t", R"({"placeTail":"near"})", "leave out --place-head"));
-  CHECK(bench.refuses("VolumeTemplateUpdate/t", R"({"placeHead":"near"})", "leave out --place-head"));
+  CHECK(
+      bench.refuses("VolumeTemplateUpdate/t", R"({"placeTail":"near"})", "leave out --place-head"));
+  CHECK(
+      bench.refuses("VolumeTemplateUpdate/t", R"({"placeHead":"near"})", "leave out --place-head"));
   CHECK(bench.refuses("VolumeTemplateCreate", R"({"name":"u","placeAll":"near","replication":4})",
                       "two disks of room west"));
   CHECK(bench.refuses("VolumeTemplateCreate", R"({"name":"u","placeAll":"ssd","replication":5})",
