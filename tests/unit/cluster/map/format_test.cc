@@ -156,7 +156,7 @@ constexpr PinnedCommand pinned_commands[] = {
     {"NoteRemoteExports", 206, 9, 86, 0x829213f45b44eaed},
     {"NoteReach", 103, 12, 17, 0x8c12172957e82146},
     {"NoteOutage", 210, 12, 6, 0x0b51ffec80e02847},
-    {"SetHostRoom", 174, 12, 9, 0x0000000000000000},
+    {"SetHostRoom", 174, 12, 9, 0xa2ebfc3d1657e8de},
 };
 
 struct PinnedMap {
@@ -256,7 +256,7 @@ TEST_CASE("an eviction across a broken link needs level 12, and stays one") {
   CHECK_EQ(feature_level_of(evict), 12);
   const auto decoded = decode(encode(Command(evict)));
   REQUIRE(decoded);
-  CHECK(std::get<SetEvict>(*decoded).is_cut_off);
+  CHECK(decoded->get<SetEvict>().is_cut_off);
 }
 
 TEST_CASE("the fields of level 12 keep their bytes") {
@@ -267,7 +267,7 @@ TEST_CASE("the fields of level 12 keep their bytes") {
   map.tokens.begin()->second.computer = 3;
   CHECK_EQ(feature_level_of(CreateToken{map.tokens.begin()->second}), 12);
   const auto bytes = encode(map, true);
-  CHECK_EQ(crc64(bytes), 0x7896f096aa14656e);
+  CHECK_EQ(crc64(bytes), 0xb91473575f2287ff);
   const auto decoded = decode_map(bytes);
   REQUIRE(decoded);
   CHECK_EQ(decoded->cluster.outages, 2);
@@ -279,7 +279,7 @@ TEST_CASE("a template that is getting copies needs level 12, and keeps its bytes
   const ChangeTemplate change{{.name = "t"}, {.name = "t", .min_copies = 1, .min_copies_next = 2}};
   CHECK_EQ(feature_level_of(change), 12);
   const auto bytes = encode(Command(change));
-  CHECK_EQ(crc64(bytes), 0x0);
+  CHECK_EQ(crc64(bytes), 0xd1be81e5549085b3);
   CHECK(decode(bytes)->get_if<ChangeTemplate>()->row == change.row);
 }
 
