@@ -1,7 +1,7 @@
 // The number of copies changes in service, and a cluster grows from one server.
 #include "cluster/map/copy_count.h"
 #include "cluster/map/fault_sets.h"
-#include "platform/io/random.h"
+#include "platform/base/checksum.h"
 #include "world.h"
 
 namespace sp::state::test {
@@ -145,13 +145,13 @@ TEST_CASE("copies: three become four in two rooms, and three again without many 
 
 TEST_CASE("copies: after any changes and steps of recovery, no set lacks the copies for a write") {
   for (uint64_t seed = 0; seed < 10; ++seed) {
-    io::SeededRandom random(seed);
+    auto below = [lot = seed](uint64_t bound) mutable { return (lot = mix64(lot + 1)) % bound; };
     Recounted world(static_cast<NodeId>(3 + seed % 3), 4);
     for (int step = 0; step < 200; ++step) {
-      if (random.below(8) == 0)
-        world.done(world.to(static_cast<uint8_t>(1 + random.below(3))));
+      if (below(8) == 0)
+        world.done(world.to(static_cast<uint8_t>(1 + below(3))));
       else
-        world.advance(static_cast<uint16_t>(random.below(4)));
+        world.advance(static_cast<uint16_t>(below(4)));
       for (const auto& [id, set] : world.map().sets)
         REQUIRE_GE(set.acting.size(), world.map().groups.at(1).min_copies);
     }
