@@ -170,7 +170,12 @@ TEST_CASE("one server: the disks of one drive are one fault set, until a second 
     disks.back().serial = id < 12 ? "A" : "B";
   }
   world.done(service_up(server(1), 5, disks));
-  CHECK(world.map().groups.at(1).warning.starts_with("too few drives"));
+  CHECK(map::is_crowded(world.map(), world.set().target));
+  map::PutTemplate pairs = put_template("pairs");
+  pairs.row.copies = 2;
+  world.done(pairs);
+  CHECK(world.map().groups.at(2).warning.starts_with("too few drives"));
+  world.done(map::DeleteTemplate{"pairs"});
   world.done(map::UpdatePlacementGroup{.name = "ssd", .add = {12, 13}});
   CHECK_EQ(world.map().groups.at(1).warning, "");
   for (const auto& [id, set] : world.map().sets)
@@ -179,7 +184,7 @@ TEST_CASE("one server: the disks of one drive are one fault set, until a second 
   world.done(put_node(2));
   world.done(map::NodeUp{2});
   world.done(service_up(server(2), 2, {disk(20, server(2))}));
-  CHECK(world.map().groups.at(1).warning.starts_with("too few nodes"));
+  CHECK(map::is_crowded(world.map(), world.set().target));
   CHECK_EQ(world.copies_to_fill(), 0);
   world.done(map::UpdatePlacementGroup{.name = "ssd", .add = {20}});
   CHECK_EQ(world.least_nodes(), 2);
