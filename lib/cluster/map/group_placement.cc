@@ -7,10 +7,13 @@
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/bands.h"
+#include "cluster/map/copy_count.h"
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/first_sets.h"
 #include "cluster/map/heal_rules.h"
 #include "cluster/map/homes.h"
+#include "cluster/map/room_placement.h"
+#include "cluster/map/rooms.h"
 #include "platform/base/checksum.h"
 #include "platform/base/planted.h"
 
@@ -36,6 +39,11 @@ const std::string& placement_group_at(const Template& row, size_t place, size_t 
   return middle || own.empty() ? row.place_all : own;
 }
 
+PlacementDisk candidate_of(const Map& map, const Disk& disk) {
+  const NodeId node = are_drives_fault_sets(map) ? drive_of(map, disk.id) : disk.server.node;
+  return {disk.id, disk.capacity_bytes, node, fault_set_of(map, disk.id)};
+}
+
 std::vector<PlacementDisk> candidates(const Map& map, const std::string& placement_group,
                                       GroupId for_group = 0, bool heals = false) {
   std::vector<PlacementDisk> out;
@@ -45,8 +53,8 @@ std::vector<PlacementDisk> candidates(const Map& map, const std::string& placeme
     const auto disk = map.disks.find(id);
     const Drain drain = drain_for(map, id, for_group);
     if (disk == map.disks.end() || drain == Drain::on) continue;
-    out.push_back({id, disk->second.capacity_bytes, disk->second.server.node, fault_set_of(map, id),
-                   drain == Drain::paused || (heals && !map.disk_serves(id))});
+    out.push_back(candidate_of(map, disk->second));
+    out.back().keeps = drain == Drain::paused || (heals && !map.disk_serves(id));
   }
   return out;
 }
@@ -81,8 +89,7 @@ bool is_balanced(const Map& map, PlacementRequest& now) {
     std::erase_if(list,
                   [&](const PlacementDisk& disk) { return std::exchange(held[disk.id], 0) == 0; });
     for (const auto& [id, disk] : map.disks)
-      if (held[id] != 0)
-        list.push_back({id, disk.capacity_bytes, disk.server.node, fault_set_of(map, id)});
+      if (held[id] != 0) list.push_back(candidate_of(map, disk));
   };
   const size_t last = now.copies - 1u;
   const bool alike = is_same(now.all, now.tail) && is_same(now.all, now.head);
@@ -143,6 +150,21 @@ PlacementResult place_coded(const Map& map, const Coding& coding, PlacementReque
 
 constexpr uint32_t level_of_capacity_warning = 10;
 
+PlacementResult place_copies(const Map& map, PlacementRequest& request) {
+  PlacementResult result = place(request);
+  // The shares that balancing has left say nothing about the capacity of the fault sets.
+  const auto is_spread = [&](const Disks& set) {
+    return set.size() == request.copies && !is_crowded(map, set);
+  };
+  if (request.keep_shares && !result.warning.empty() &&
+      map.cluster.feature_level >= level_of_capacity_warning &&
+      std::ranges::all_of(result.sets, is_spread)) {
+    request.keep_shares = false;
+    result.warning = place(request).warning;
+  }
+  return result;
+}
+
 PlacementResult place_sets(const Map& map, GroupId id, DiskId back, bool by_weight,
                            DiskId columns_to, bool heals) {
   const AllocationGroup& group = map.groups.at(id);
@@ -162,6 +184,8 @@ PlacementResult place_sets(const Map& map, GroupId id, DiskId back, bool by_weig
       is_placed_wide(map.cluster.feature_level, group.set_count, group.first_set_count != 0);
   request.displaces =
       map.cluster.feature_level >= level_of_displacing && !SP_PLANTED_BUG(map_crowds_hybrid_copies);
+  request.spreads = map.cluster.feature_level >= level_of_small_clusters;
+  request.nodes_are_drives = are_drives_fault_sets(map);
   request.anew = back;
   const auto stays = [&](DiskId disk) {
     return disk == back || drain_of(map, disk) == Drain::paused;
@@ -180,19 +204,15 @@ PlacementResult place_sets(const Map& map, GroupId id, DiskId back, bool by_weig
     request.set_count = std::bit_floor(group.set_count);
     request.current.resize(request.set_count);
   }
-  request.keep_shares = !by_weight && is_balanced(map, request);
-  PlacementResult result =
-      coding == nullptr ? place(request) : place_coded(map, *coding, request, columns_to);
-  // The shares that balancing has left say nothing about the capacity of the fault sets.
-  const auto is_spread = [&](const Disks& set) {
-    return set.size() == group.copies && !is_crowded(map, set);
+  // The shares of another number of copies say nothing.
+  if (coding == nullptr && fit_to_copies(map, request)) by_weight = true;
+  const auto place_part = [&](PlacementRequest& part) {
+    part.keep_shares = !by_weight && is_balanced(map, part);
+    return coding == nullptr ? place_copies(map, part)
+                             : place_coded(map, *coding, part, columns_to);
   };
-  if (request.keep_shares && coding == nullptr && !result.warning.empty() &&
-      map.cluster.feature_level >= level_of_capacity_warning &&
-      std::ranges::all_of(result.sets, is_spread)) {
-    request.keep_shares = false;
-    result.warning = place(request).warning;
-  }
+  PlacementResult result =
+      spans_rooms(group.copies) ? place_in_rooms(map, request, place_part) : place_part(request);
   repeat_to(result.sets, group.set_count);
   if (coding != nullptr && !result.columns.empty())
     repeat_to(result.columns, group.set_count / coding->data);
@@ -232,6 +252,8 @@ std::string check_target(const Map& map, const AllocationGroup& group, const Dis
     if (!map.disks.contains(disk)) return who + " is not known";
     if (!may_hold(map, group, place, disk))
       return who + " is not where template " + group.template_name + " places this copy";
+    if (!keeps_room(map, group, before[place], disk))
+      return who + " is not in the room of the copy that it would replace";
     if (!contains(before, disk) && drain_of(map, disk) == Drain::on)
       return who + " is being drained";
   }
@@ -279,6 +301,7 @@ std::vector<DiskId> without_moves(const Map& map, const DiskSet& set,
     for (size_t place = target.size(); place-- > 0;) {
       if (contains(set.acting, target[place]) || !may_hold(map, group, place, disk)) continue;
       if (is_bound_to_column(map, set.id, place)) continue;
+      if (!keeps_room(map, group, target[place], disk)) continue;
       Disks kept = target;
       kept[place] = disk;
       if (is_crowded(map, kept) && !is_crowded(map, target)) continue;

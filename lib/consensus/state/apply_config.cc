@@ -2,14 +2,19 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/copy_count.h"
 #include "cluster/map/first_sets.h"
 #include "cluster/map/group_placement.h"
+#include "cluster/map/rooms.h"
 #include "cluster/map/set_rules.h"
 #include "cluster/map/split_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
+#include "consensus/state/place.h"
 #include "consensus/state/tenants.h"
 #include "consensus/state/trash.h"
+#include "platform/base/planted.h"
+#include "platform/base/probe.h"
 
 namespace sp::state {
 namespace {
@@ -48,10 +53,17 @@ Status check_template(const Draft& draft, const PutTemplate& command) {
   const Template& row = command.row;
   const std::string who = "template '" + row.name + "'";
   SP_CHECK(check_name("template", row.name, NameStyle::plain));
-  if (row.copies == 0 || row.copies > limits::copies_max)
-    return Error(Code::invalid, who + ": copies must be 1 to 3");
+  if (row.copies == 0 || row.copies > limits::copies_in_rooms)
+    return Error(Code::invalid, who + ": copies must be 1 to 3, or 4 in two rooms");
+  if (spans_rooms(row.copies) && draft.map().cluster.feature_level < level_of_rooms)
+    return Error(Code::invalid, who + ": 4 copies need feature level " +
+                                    std::to_string(level_of_rooms) +
+                                    "; upgrade all nodes, then run 'sp-node raise-level'");
   if (row.min_copies == 0 || row.min_copies > row.copies)
     return Error(Code::invalid, who + ": the least number of copies must be 1 to copies");
+  if (is_getting_copies(row) &&
+      (row.min_copies_next < row.min_copies || row.min_copies_next > row.copies))
+    return Error(Code::invalid, who + ": the next least number of copies is out of range");
   if (row.place_all.empty())
     return Error(Code::invalid, who + ": name the placement group of its copies (placeAll)");
   for (const std::string& name : placement_groups_of(row)) {
@@ -70,12 +82,36 @@ Status check_template(const Draft& draft, const PutTemplate& command) {
   return {};
 }
 
+// Only for a new placement: the other settings of a template can change while a room is gone.
+Status check_rooms(const Draft& draft, const Template& row) {
+  const std::string why = spans_rooms(row.copies) ? why_not_in_rooms(draft.map(), row) : "";
+  return why.empty() ? Status() : Error(Code::refused, "template '" + row.name + "': " + why);
+}
+
+// The copies of a room have nowhere else to go.
+Status check_rooms_left(const Draft& draft, const PlacementGroup& after,
+                        const std::vector<DiskId>& removed, const std::string& user) {
+  const std::vector<DiskId> left(after.disks.begin(), after.disks.end());
+  for (const DiskId disk : removed) {
+    const std::string room(room_of_disk(draft.map(), disk));
+    if (room.empty() || !draft.map().disk_serves(disk) ||
+        copies_in(draft.map(), room, left) >= copies_per_room)
+      continue;
+    return Error(Code::refused, "placement group '" + after.name +
+                                    "' would have fewer than two disks in room " + room +
+                                    ", but template '" + user +
+                                    "' keeps two copies there; add others first");
+  }
+  return {};
+}
+
 Status create_template(Draft& draft, const PutTemplate& command) {
   if (draft.find<Template>(command.row.name) != nullptr)
     return Error(Code::exists, "template '" + command.row.name +
                                    "' exists already; update it, or choose another name");
   if (draft.map().cluster.feature_level >= level_of_splits)
     SP_CHECK(check_first_placement(draft.map(), command.row));
+  SP_CHECK(check_rooms(draft, command.row));
   const GroupId last = draft.map().cluster.group_last;
   if (last >= limits::allocation_groups_max - 1)
     return Error(Code::no_space,
@@ -127,11 +163,18 @@ Status update_template(Draft& draft, const PutTemplate& command) {
     return Error(Code::refused, "template '" + before + "' has " +
                                     std::to_string(old_group.set_count) +
                                     " disk sets; 'sp-template split' changes that number");
+  if (known->copies != command.row.copies &&
+      draft.map().cluster.feature_level >= level_of_copy_changes) {
+    if (const std::string why = why_not_copies(draft.map(), *known, command.row.copies);
+        !why.empty())
+      return Error(Code::refused, "the copies of template '" + before + "' cannot change: " + why);
+  }
   const bool moves = known->copies != command.row.copies ||
                      placement_groups_of(*known) != placement_groups_of(command.row);
   const bool places = moves || known->place_all != command.row.place_all ||
                       known->place_head != command.row.place_head ||
                       known->place_tail != command.row.place_tail;
+  if (places) SP_CHECK(check_rooms(draft, command.row));
   if (before != command.row.name) rename_template(draft, before, command.row.name);
   Template& row = draft.edit<Template>(command.row.name);
   row = command.row;
@@ -145,6 +188,7 @@ Status update_template(Draft& draft, const PutTemplate& command) {
                                       scheme_text(coding->data) + ": " + why +
                                       ", or bring it back to copies first ('--erasure none')");
   if (places || !may_have_balanced_columns(draft, id)) place_group(draft, id);
+  end_adding_copies(draft, {id, 0});
   if (group.min_copies == old_group.min_copies) return {};
   for (uint32_t index = 0; index < group.set_count; ++index) {
     const SetId set_id{id, static_cast<uint16_t>(index)};
@@ -157,6 +201,19 @@ Status update_template(Draft& draft, const PutTemplate& command) {
 }
 
 }  // namespace
+
+void end_adding_copies(Draft& draft, SetId changed) {
+  const std::string name = draft.find<AllocationGroup>(changed.group)->template_name;
+  const Template* const known = draft.find<Template>(name);
+  if (known == nullptr || !is_getting_copies(*known)) return;
+  if (!has_added_copies(draft.map(), *known, changed.index) &&
+      !SP_PLANTED_BUG(state_raises_min_copies_early))
+    return;
+  SP_PROBE(state_added_copies_complete);
+  Template& row = draft.edit<Template>(name);
+  row.min_copies = std::exchange(row.min_copies_next, uint8_t{0});
+  draft.edit<AllocationGroup>(changed.group).min_copies = row.min_copies;
+}
 
 Status apply_one(Draft& draft, const UpdatePlacementGroup& command) {
   const std::string who = "placement group '" + command.name + "'";
@@ -187,6 +244,7 @@ Status apply_one(Draft& draft, const UpdatePlacementGroup& command) {
                                       " disks, but template '" + name + "' keeps " +
                                       std::to_string(user.copies) +
                                       " copies, and one would be dropped; add others first");
+    if (spans_rooms(user.copies)) SP_CHECK(check_rooms_left(draft, row, command.remove, name));
     if (row.disks.size() < least)
       return Error(Code::refused, who + " would have " + std::to_string(row.disks.size()) +
                                       " disks, but template '" + name + "' needs at least " +

@@ -7,9 +7,11 @@
 #include <map>
 #include <set>
 
+#include "cluster/map/fault_sets.h"
 #include "cluster/map/first_sets.h"
 #include "cluster/map/group_placement.h"
 #include "cluster/map/quotas.h"
+#include "cluster/map/rooms.h"
 #include "cluster/map/split_rules.h"
 
 namespace sp::plan {
@@ -18,71 +20,108 @@ namespace {
 using Disks = std::vector<DiskId>;
 
 constexpr GroupId planned_group = 1;
-constexpr uint32_t copies = 3, min_copies = 2;
 
 // Disks that fail together.
 struct Domain {
-  std::set<DiskId> disks;
+  std::set<DiskId> disks{};
   uint64_t capacity_bytes = 0;
   uint32_t voters = 0;
   size_t fault_set = 0;
+  size_t room = 0;  // also 0 without rooms
 };
 
 // The hardware as a map with one template. Nodes and disks are numbered from 1.
 struct Site {
   explicit Site(const Hardware& hardware);
-  uint32_t fault_sets_without(const Domain& lost) const;  // that have disks
-  uint32_t nodes_without(const Domain& lost) const;       // likewise
+  // These count what has disks, in the room of `lost`.
+  uint32_t fault_sets_without(const Domain& lost) const;
+  uint32_t nodes_without(const Domain& lost) const;
 
   map::Map map;
   std::vector<uint32_t> drive_of{0};  // by disk
   std::vector<Domain> drives, nodes, fault_sets;
+  std::vector<Domain> rooms;  // two, or one with everything
+  bool has_rooms() const { return rooms.size() == 2; }
   uint32_t voters = 0;
+  uint32_t copies = 3, min_copies = 2;  // of the template that sp-setup would create
 };
+
+// The choices of three disks that include both disks of a set.
+uint64_t triples_with_pairs(const std::vector<Disks>& pairs, uint64_t disk_count) {
+  std::map<DiskId, std::set<DiskId>> partners;
+  for (const Disks& pair : pairs) {
+    partners[pair.front()].insert(pair.back());
+    partners[pair.back()].insert(pair.front());
+  }
+  uint64_t ends = 0, forks = 0, corners = 0;
+  for (const auto& [disk, others] : partners) {
+    ends += others.size();
+    forks += others.size() * (others.size() - 1) / 2;
+    for (const DiskId one : others)
+      for (const DiskId other : partners.at(one)) corners += others.count(other);
+  }
+  return ends / 2 * (disk_count - 2) - forks + corners / 6;
+}
 
 Site::Site(const Hardware& hardware) {
   map.cluster.feature_level = map::level_of_wide_placement;
   map.templates["plan"] = {.name = "plan", .place_all = "plan", .group = planned_group};
   std::map<std::string, size_t> racks;
+  const std::vector<std::string> names = hardware.rooms();
+  rooms.resize(names.size() == 2 ? 2 : 1);
   for (const Hardware::Node& given : hardware.nodes) {
     const auto id = static_cast<NodeId>(nodes.size() + 1);
     const ServiceId server{ServiceKind::server, id, 1};
     const size_t fault_set = given.rack.empty()
                                  ? fault_sets.size()
                                  : racks.try_emplace(given.rack, fault_sets.size()).first->second;
-    if (fault_set == fault_sets.size()) fault_sets.push_back({.fault_set = fault_set});
+    const size_t room = has_rooms() && given.room == names[1] ? 1 : 0;
+    const Domain empty{.fault_set = fault_set, .room = room};
+    if (fault_set == fault_sets.size()) fault_sets.push_back(empty);
     map.nodes[id] = {.id = id, .fault_set = std::to_string(fault_set), .up = true};
+    map.nodes[id].room = given.room;
     map.services[server] = {.id = server, .up = true};
-    Domain &node = nodes.emplace_back(Domain{.fault_set = fault_set}),
-           &rack = fault_sets[fault_set];
+    Domain &node = nodes.emplace_back(empty), &rack = fault_sets[fault_set];
+    if (!given.disks.empty()) rack.room = room;
     if (given.voting) ++voters, ++node.voters, ++rack.voters;
+    if (given.voting && !given.room.empty()) ++rooms[room].voters;
     std::map<uint32_t, size_t> drive_places;
     for (const Hardware::Disk& disk : given.disks) {
       const size_t drive = drive_places.try_emplace(disk.drive, drives.size()).first->second;
-      if (drive == drives.size()) drives.push_back({.fault_set = fault_set});
+      if (drive == drives.size()) drives.push_back(empty);
       const auto number = static_cast<DiskId>(drive_of.size());
       drive_of.push_back(disk.drive);
       map.disks[number] = {
           .id = number, .server = server, .up = true, .capacity_bytes = disk.capacity_bytes};
+      map.disks[number].serial = std::to_string(drive);
       map.placement_groups["plan"].disks.insert(number);
-      for (Domain* domain : {&drives[drive], &node, &rack}) {
+      for (Domain* domain : {&drives[drive], &node, &rack, &rooms[room]}) {
         domain->disks.insert(number);
         domain->capacity_bytes += disk.capacity_bytes;
       }
     }
+  }
+  if (has_rooms()) {
+    copies = limits::copies_in_rooms;
+    map.cluster.feature_level = map::level_of_rooms;
+  } else if (nodes_without({}) <= 2) {
+    copies = 2, min_copies = 1;
+    map.cluster.feature_level = map::level_of_small_clusters;
   }
 }
 
 uint32_t Site::fault_sets_without(const Domain& lost) const {
   uint32_t count = 0;
   for (const Domain& rack : fault_sets)
-    if (rack.disks.size() > (rack.fault_set == lost.fault_set ? lost.disks.size() : 0)) ++count;
+    if (rack.room == lost.room &&
+        rack.disks.size() > (rack.fault_set == lost.fault_set ? lost.disks.size() : 0))
+      ++count;
   return count;
 }
 
 uint32_t Site::nodes_without(const Domain& lost) const {
   return static_cast<uint32_t>(std::ranges::count_if(nodes, [&lost](const Domain& node) {
-    return !std::ranges::includes(lost.disks, node.disks);
+    return node.room == lost.room && !std::ranges::includes(lost.disks, node.disks);
   }));
 }
 
@@ -91,9 +130,14 @@ class SchemePlanner {
   SchemePlanner(Site& site, const Assumptions& assumptions, uint32_t data_columns)
       : site_(site), map_(site.map), assumptions_(assumptions) {
     plan_.data_columns = data_columns;
+    plan_.copies = site.copies;
   }
 
   SchemePlan run() {
+    if (is_coded() && site_.has_rooms()) {
+      plan_.why_not = "does not work across two rooms";
+      return plan_;
+    }
     const uint32_t found = site_.fault_sets_without({});
     if (is_coded() && found < width()) {
       plan_.why_not = fmt::format("needs disks in {} fault sets, not {}", width(), found);
@@ -107,27 +151,32 @@ class SchemePlanner {
     plan_.node = outcome_of(site_.nodes);
     plan_.rack =
         site_.fault_sets.size() == site_.nodes.size() ? plan_.node : outcome_of(site_.fault_sets);
+    if (site_.has_rooms()) plan_.room = service_without_one_of(site_.rooms);
     count_triples();
     return plan_;
   }
 
  private:
   bool is_coded() const { return plan_.data_columns != 0; }
-  uint32_t width() const { return is_coded() ? plan_.data_columns + map::parity_columns : copies; }
+  uint32_t width() const {
+    return is_coded() ? plan_.data_columns + map::parity_columns : site_.copies;
+  }
   // Each disk of each of these lists holds as much as one set has data.
   const std::vector<Disks>& holders(const map::PlacementResult& placed) const {
     return is_coded() ? placed.columns : placed.sets;
   }
 
   void place() {
-    plan_.set_count = assumptions_.set_count.value_or(set_count_for(map_.disks.size()));
+    plan_.set_count =
+        assumptions_.set_count.value_or(set_count_for(map_.disks.size(), site_.copies));
     const uint32_t first =
-        map::first_set_count_for(map_.disks.size(), copies, map::level_of_splits);
+        map::first_set_count_for(map_.disks.size(), site_.copies, map::level_of_splits);
     if (is_coded()) plan_.set_count = std::min(plan_.set_count, map::coded_sets_max);
     map_.sets.clear(), map_.bands.clear(), map_.codings.clear();
     map_.groups[planned_group] = {.id = planned_group,
                                   .template_name = "plan",
                                   .set_count = plan_.set_count,
+                                  .copies = static_cast<uint8_t>(site_.copies),
                                   .first_set_count = plan_.set_count > first ? first : 0};
     settle();
     if (!is_coded()) return;
@@ -184,38 +233,48 @@ class SchemePlanner {
       }
       return most;
     };
-    const uint32_t copies_left = copies - most_together(placed_.sets);
+    const uint32_t copies_left = site_.copies - most_together(placed_.sets);
     if (copies_left == 0 || most_together(placed_.columns) > map::parity_columns)
       return Service::data_loss;
     if (!quorum) return Service::no_quorum;
-    return copies_left < min_copies ? Service::read_only : Service::read_write;
+    return copies_left < site_.min_copies ? Service::read_only : Service::read_write;
   }
 
   Outcome outcome_of(const std::vector<Domain>& domains) {
     Outcome outcome{.service = service_without_one_of(domains)};
     if (outcome.service == Service::data_loss) return {outcome.service, Rebuild::data_loss};
-    const uint32_t needed = std::min(width(), site_.fault_sets_without({}));
-    const uint32_t nodes_needed = std::min(width(), site_.nodes_without({}));
+    outcome.rebuildable_bytes = UINT64_MAX;
+    for (size_t room = 0; room < site_.rooms.size(); ++room)
+      if (!rebuild_in(room, domains, outcome))
+        return {outcome.service, Rebuild::too_few_fault_sets};
+    if (plan_.data_bytes > outcome.rebuildable_bytes) outcome.rebuild = Rebuild::too_full;
+    return outcome;
+  }
+
+  // False if one of the domains leaves too few others.
+  bool rebuild_in(size_t room, const std::vector<Domain>& domains, Outcome& outcome) {
+    const uint32_t wanted = site_.has_rooms() ? map::copies_per_room : width();
+    const uint32_t needed = std::min(wanted, site_.fault_sets_without({.room = room}));
+    const uint32_t nodes_needed = std::min(wanted, site_.nodes_without({.room = room}));
     const auto rack_bytes = [&](const Domain* domain) {
       return site_.fault_sets[domain->fault_set].capacity_bytes;
     };
     const Domain *largest = nullptr, *scarcest = nullptr;
     for (const Domain& lost : domains) {
-      if (lost.disks.empty()) continue;
+      if (lost.disks.empty() || lost.room != room) continue;
       if (site_.fault_sets_without(lost) < needed || site_.nodes_without(lost) < nodes_needed ||
-          map_.disks.size() - lost.disks.size() < width())
-        return {outcome.service, Rebuild::too_few_fault_sets};
+          site_.rooms[room].disks.size() - lost.disks.size() < wanted ||
+          site_.drives.size() <= width())
+        return false;
       if (largest == nullptr) largest = scarcest = &lost;
       if (lost.capacity_bytes > largest->capacity_bytes) largest = &lost;
       if (std::pair(rack_bytes(&lost), scarcest->capacity_bytes) <
           std::pair(rack_bytes(scarcest), lost.capacity_bytes))
         scarcest = &lost;
     }
-    outcome.rebuildable_bytes = UINT64_MAX;
     if (largest != nullptr) rebuild(*largest, outcome);
     if (scarcest != largest) rebuild(*scarcest, outcome);
-    if (plan_.data_bytes > outcome.rebuildable_bytes) outcome.rebuild = Rebuild::too_full;
-    return outcome;
+    return true;
   }
 
   void rebuild(const Domain& lost, Outcome& worst) {
@@ -281,6 +340,8 @@ class SchemePlanner {
     plan_.fatal_triples =
         static_cast<uint64_t>(std::unique(fatal.begin(), fatal.end()) - fatal.begin());
     const uint64_t count = map_.disks.size();
+    if (site_.copies == 2) plan_.fatal_triples = triples_with_pairs(placed_.sets, count);
+    if (site_.has_rooms()) plan_.fatal_triples = 0;
     plan_.triples = count * (count - 1) * (count - 2) / 6;
   }
 
@@ -293,17 +354,16 @@ class SchemePlanner {
 
 }  // namespace
 
-uint32_t set_count_for(size_t disk_count) {
+uint32_t set_count_for(size_t disk_count, uint32_t copies) {
   return std::max(map::first_set_count_for(disk_count, copies, map::level_of_splits),
                   map::sets_for_disks(disk_count, copies));
 }
 
 Result<std::vector<SchemePlan>> plan_capacity(const Hardware& hardware,
                                               const Assumptions& assumptions) {
-  if (hardware.disk_count() < copies)
-    return Error(Code::invalid,
-                 fmt::format("three copies need at least 3 disks, not {}; add drives",
-                             hardware.disk_count()));
+  if (hardware.disk_count() < 2)
+    return Error(Code::invalid, fmt::format("two copies need at least 2 disks, not {}; add drives",
+                                            hardware.disk_count()));
   Site site(hardware);
   std::vector<SchemePlan> plans;
   for (const uint32_t data_columns : {0, 2, 4, 8})

@@ -21,7 +21,8 @@ std::array<Failure, 3> failures() {
 }
 
 std::string name_of(const SchemePlan& plan) {
-  return plan.data_columns == 0 ? "3 copies" : map::scheme_text(plan.data_columns);
+  return plan.data_columns == 0 ? fmt::format("{} copies", plan.copies)
+                                : map::scheme_text(plan.data_columns);
 }
 
 std::string word_for(Service service) {
@@ -40,6 +41,8 @@ std::string time_text(uint64_t seconds) {
 }
 
 std::string chance_text(const SchemePlan& plan) {
+  if (plan.triples == 0) return "-";
+  if (plan.fatal_triples == 0) return "never";
   if (plan.fatal_triples * 100 >= plan.triples)
     return fmt::format("{:.1f} %", 100.0 * static_cast<double>(plan.fatal_triples) /
                                        static_cast<double>(plan.triples));
@@ -55,8 +58,8 @@ std::string for_programs(const Hardware& hardware, const std::vector<SchemePlan>
   for (const Failure& failure : failures())
     for (const char* key : {"Loss", "Rebuild", "Rebuildable", "RebuildSeconds"})
       columns.push_back({failure.name + key, key});
-  for (const char* key :
-       {"fatalTriples", "triples", "note", "nodeMemoryLeast", "nodeMemoryMost", "nodeJournalBytes"})
+  for (const char* key : {"fatalTriples", "triples", "note", "nodeMemoryLeast", "nodeMemoryMost",
+                          "nodeJournalBytes", "roomLoss"})
     columns.push_back({key, key});
   cli::Table table(std::move(columns));
   const NodeNeeds needs = needs_of_largest_node(hardware);
@@ -81,6 +84,7 @@ std::string for_programs(const Hardware& hardware, const std::vector<SchemePlan>
     row.emplace_back(plan.triples);
     row.emplace_back(possible ? plan.warning : plan.why_not);
     row.insert(row.end(), {needs.memory_least, needs.memory_most, needs.journal_bytes});
+    row.emplace_back(plan.room ? word_for(*plan.room) : "");
     table.add(std::move(row));
   }
   return table.format(output);
@@ -116,6 +120,8 @@ std::string for_people(const Hardware& hardware, const std::vector<SchemePlan>& 
       return (plan.*of).rebuildable_bytes == 0 ? "-" : time_text((plan.*of).rebuild_s);
     });
   }
+  if (plans.front().room)
+    line("loss of a room", [](const SchemePlan& plan) { return word_for(*plan.room); });
   line("3 failed disks lose data", chance_text);
   if (output.no_header) return table.format(output);
   std::string text = fmt::format("Nodes: {}. Disks: {}. Capacity after formatting: {}.\n\n{}",
