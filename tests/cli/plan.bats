@@ -40,7 +40,7 @@ nodeMemoryLeast nodeMemoryMost nodeJournalBytes roomLoss"
 }
 
 @test "two rooms keep four copies, and rebuild only within a room" {
-  run sp-plan hardware --nodes 4 --drives 2x1TB --two-rooms --json
+  run sp-plan hardware --nodes 4 --drives 2x1TB --two-rooms --witness --json
   assert_success
   assert_equal "$(figure '4 copies' '[.nodes, .roomLoss, .nodeLoss, .nodeRebuild, .fatalTriples] | join(" ")')" '5 read-write read-write no-spare 0'
   assert_equal "$(figure '4 copies' '.usable * 100 / .capacity | round')" 24
@@ -48,7 +48,7 @@ nodeMemoryLeast nodeMemoryMost nodeJournalBytes roomLoss"
   run sp-plan hardware --nodes 6 --drives 1TB --two-rooms --data 100GB
   assert_line --regexp '^loss of a room +read-write +- +- +-$'
   refute_output --partial no-spare
-  run sp-plan hardware --nodes 5 --drives 1TB --two-rooms --data 100GB --json
+  run sp-plan hardware --nodes 5 --drives 1TB --two-rooms --witness --data 100GB --json
   assert_equal "$(figure '4 copies' '.roomLoss + " " + .diskRebuild')" 'read-write no-spare'
   run sp-plan hardware --nodes 3 --drives 1TB --two-rooms
   assert_failure 2

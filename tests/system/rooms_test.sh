@@ -123,7 +123,7 @@ convert() {
   start_load west west 0
   start_load east shared 0 --shared
   start_load west shared 4096 --shared
-  refused 4 "exactly two rooms" in_room east sp-template update demo --copies 4
+  refused 5 "exactly two rooms" in_room east sp-template update demo --copies 4
   for room in east west; do
     for node in ${nodes_of[$room]}; do sed -i "s/^\[node\.$node\]\$/&\nroom = \"$room\"/" "$SP_CONFIG"; done
   done
