@@ -2,7 +2,7 @@
 //   sp-setup-plan new NAME ID FACTS OUTPUT | add FACTS OUTPUT | order | back NUMBER | level
 //   sp-setup-plan token FILE | users | managers | node-of DISK... | replace FACTS OUTPUT DISK... |
 //                 remove-disks OUTPUT DISK... | rejoin FACTS OUTPUT | retire OUTPUT NAME... |
-//                 servers OUTPUT NODE COUNT | active
+//                 servers OUTPUT NODE COUNT | active | listed
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
@@ -70,7 +70,7 @@ Status print_growth(cli::Remote& remote, const Values& v) {
   SP_TRY(const auto computers, read_facts(v));
   SP_TRY(const auto file, read_config(remote));
   SP_TRY(const auto view, setup::view_cluster(remote));
-  return print_layout(setup::plan_growth(file, computers, view, v.groups), v);
+  return print_layout(setup::plan_addition(file, computers, view, v.groups), v);
 }
 
 Result<std::vector<DiskId>> disks_named(const Values& v) {
@@ -83,8 +83,8 @@ Result<std::vector<DiskId>> disks_named(const Values& v) {
   return std::vector(disks.begin(), disks.end());
 }
 
-Status print_change(cli::Remote& remote, Result<setup::Layout> layout, const Values& v) {
-  if (layout.ok()) SP_CHECK(setup::check_disks_may_leave(remote, *layout));
+Status print_change(cli::Remote& remote, const setup::ClusterView& view, Result<setup::Layout> layout, const Values& v) {
+  if (layout.ok()) SP_CHECK(setup::check_disks_may_leave(remote, view, *layout));
   return print_layout(layout, v);
 }
 
@@ -106,7 +106,7 @@ Status print_replacement(cli::Remote& remote, const Values& v) {
   SP_TRY(const auto file, read_config(remote));
   SP_TRY(const auto view, setup::view_cluster(remote));
   if (computers.size() != 1) return Error(Code::invalid, "the facts must name one node");
-  return print_change(remote,
+  return print_change(remote, view,
                       disks.empty()
                           ? setup::plan_return(file, view, computers.front(), v.groups)
                           : setup::plan_replacement(file, view, computers.front(), disks, v.groups),
@@ -117,14 +117,14 @@ Status print_disk_removal(cli::Remote& remote, const Values& v) {
   SP_TRY(const auto disks, disks_named(v));
   SP_TRY(const auto file, read_config(remote));
   SP_TRY(const auto view, setup::view_cluster(remote));
-  return print_change(remote, setup::plan_disk_removal(file, view, disks), v);
+  return print_change(remote, view, setup::plan_disk_removal(file, view, disks), v);
 }
 
 Status print_retirement(cli::Remote& remote, const Values& v) {
   SP_TRY(const auto file, read_config(remote));
   SP_TRY(const auto view, setup::view_cluster(remote));
   SP_TRY(const auto use, setup::view_use(remote));
-  return print_change(remote, setup::plan_retirement(file, view, use, v.words, v.are_dead), v);
+  return print_change(remote, view, setup::plan_retirement(file, view, use, v.words, v.are_dead), v);
 }
 
 Status print_servers(cli::Remote& remote, const Values& v) {
@@ -177,6 +177,12 @@ Status check_back(cli::Remote& remote, const Values& v) {
 Status print_levels(cli::Remote& remote, const Values&) {
   SP_TRY(const auto view, setup::view_cluster(remote));
   fmt::print("{} {}\n", view.summary.cluster.feature_level, Versions().feature_level_newest);
+  return {};
+}
+
+Status print_listing(cli::Remote& remote, const Values&) {
+  SP_TRY(const auto file, read_config(remote));
+  fmt::print("{}", setup::listing_text(file));
   return {};
 }
 
@@ -246,6 +252,7 @@ int main(int argc, char** argv) {
       .argument("NUMBER", v.computer, "Number of the node or host.")
       .number("--since", 0, INT64_MAX, v.since_s, "Time of the restart, in seconds since 1970.");
   verb("level", "Print the feature level, and the highest one of this release.", print_levels);
+  verb("listed", "Print the settings, nodes and drives of sp.toml.", print_listing);
   verb("token", "Print the secret token in a token file.", print_token)
       .argument("FILE", v.token_file, "The token file.");
   return options.execute(argc, argv);

@@ -12,6 +12,7 @@ usage() {
 Create, change, upgrade and shut down a cluster. Run this command as root on one of its servers.
 Usage: sp-setup [OPTIONS] CLUSTER ADDRESS[+ADDRESS...][,DISK...][,journal=DRIVE]...
        sp-setup [OPTIONS] --add ADDRESS[+ADDRESS...][,DISK...][,journal=DRIVE]...
+       sp-setup [OPTIONS] --add --witness ADDRESS
        sp-setup [OPTIONS] --add-host ADDRESS...
        sp-setup [OPTIONS] --rejoin ADDRESS[,DISK...][,journal=DRIVE]
        sp-setup [OPTIONS] --replace-disk NUMBER... DRIVE...
@@ -45,12 +46,14 @@ Options:
   --replace-disk              Replace disks of one node, failed or not, by new drives.
   --report FILE               Write an archive (tar.gz) for a bug report. It holds no secrets.
   --restart                   Restart services that use replaced files, one computer at a time.
+  --room NAME                 The room of the computers that follow, in a cluster with two rooms.
   --servers                   Spread the disks of a node over this number of sp-serve processes.
   --shutdown                  Power off all computers: first the users of volumes, then the servers.
   --skip NAME                 Leave this computer out, for example because it is off. May be repeated.
   --timeout DURATION          How long to wait for a computer (default 1h; with --shutdown 10m).
   --upgrade                   Install these .deb or .rpm files and restart, one computer at a time.
   --version                   Print the version and exit.
+  --witness ADDRESS           A computer that only votes, beside two servers or two rooms.
   --yes                       Confirm a removal, a shutdown or a hardening.
 END
 }
@@ -63,9 +66,9 @@ guess() { # words: the jobs that they may mean
 }
 
 declare -A options_of=(
-  [create]='--direct --encrypt --fault-set --hardened --json --recovery-key'
-  [add]='--allow-pause --direct --fault-set --group --json --skip --timeout'
-  [add-host]='--drivers --json'
+  [create]='--direct --encrypt --fault-set --hardened --json --recovery-key --room --witness'
+  [add]='--allow-pause --direct --fault-set --group --json --room --skip --timeout --witness'
+  [add-host]='--drivers --json --room'
   [rejoin]='--allow-pause --direct --group --json --recovery-key --skip --timeout'
   [replace-disk]='--allow-pause --direct --group --json --skip --timeout'
   [remove-disk]='--allow-pause --json --skip --timeout --yes'
@@ -78,8 +81,8 @@ declare -A options_of=(
   [report]='--skip'
 )
 job=create allow_pause='' direct='' drivers='' dry_run='' encrypt='' hardened='' recovery_key='' report='' format=table timeout=''
-dead='' force='' yes=''
-words=() given=() groups=() skipped=() fault_set_from=()
+dead='' force='' yes='' witness=''
+words=() given=() groups=() skipped=() fault_set_from=() room_from=()
 while [ $# -gt 0 ]; do
   word=$1 value=''
   shift
@@ -87,7 +90,7 @@ while [ $# -gt 0 ]; do
   [ "$word" != $'\r' ] || continue
   word=${word//$'\r'/} word=${word#$'\xef\xbb\xbf'}
   case ${word%%=*} in
-    --fault-set | --group | --recovery-key | --report | --skip | --timeout)
+    --fault-set | --group | --recovery-key | --report | --room | --skip | --timeout | --witness)
       if [[ $word == *=* ]]; then value=${word#*=} word=${word%%=*}; elif [[ ${1:---} != --* ]]; then value=${1%$'\r'}; shift; fi
       [[ -n $value || ($word == --recovery-key && $# -gt 0) ]] || fail 2 "$word needs a value. Try: sp-setup --help"
       ;;
@@ -112,8 +115,13 @@ while [ $# -gt 0 ]; do
     --hardened) hardened=1 ;;
     --json) format=json ;;
     --recovery-key) recovery_key=$value ;;
+    --room) room_from[${#words[@]}]=$value ;;
     --skip) skipped+=("$value") ;;
     --timeout) timeout=$value ;;
+    --witness)
+      [ -z "$witness" ] || fail 2 "a cluster has one witness"
+      witness=$value
+      ;;
     --yes) yes=1 ;;
     -*) fail 2 "there is no option $word$(guess "$word")"$'\n'"Try: sp-setup --help" ;;
     *) words+=("$word"); continue ;;

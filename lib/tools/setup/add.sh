@@ -7,14 +7,13 @@ read_cluster() {
   list_computers --maintenance "$(maintenance_text)"
   need_admin
   is_served >/dev/null || was_critical=1
-  key_file=$(setting key_file)
+  key_file=$(listed key_file)
   settings=$(rows sp-security settings)
   states=$(rows sp-encrypt status | cut -f4)
   [[ $settings == no* && -e $key_file ]] || hardened=1
   [[ ! $states =~ encrypted|converting|waiting ]] || encrypt=1 encryption=(--encrypt)
   for disk in $(disks_up); do in_service[disk]=1; done
-  other_addresses[own]=$(sp-status --show-config |
-    sed -n "/^\[node\.$own\]/,/^\[/s/^other_addresses = //p" | tr -d '[]" ' | tr , +)
+  other_addresses[own]=$(listed "other_addresses $own")
   cp /etc/sp/sp.toml "$stage/before.toml"
 }
 
@@ -89,6 +88,7 @@ admit_node() {
   local token options=()
   [ "${votes[$1]}" = yes ] || options+=(--no-vote)
   [ -z "${fault_set[$1]}" ] || options+=(--fault-set "${fault_set[$1]}")
+  [ -z "${room[$1]:-}" ] || options+=(--room "${room[$1]}")
   [ -n "$(cell "$1" 6 sp-node list)" ] ||
     sp-node add "$1" "${name[$1]}" "${beacon[$1]}" "${options[@]}" >&2
   say "${name[$1]}: is node $1"
@@ -127,7 +127,6 @@ extend_node() {
 # Formats the new drives, and brings the nodes and their disks into service.
 grow() {
   local node
-  spread_config
   for node in "${planned_nodes[@]}"; do [ -z "${joining[node]:-}" ] || admit_node "$node"; done
   make_all_disks "${planned_nodes[@]}"
   for node in "${planned_nodes[@]}"; do
@@ -157,9 +156,15 @@ show_growth() {
   done
 }
 
-job_add() {
+gets_manager() {
   local node
-  [ "${#words[@]}" -gt 0 ] ||
+  for node in "${!joining[@]}"; do [ "${manages[node]}" = no ] || return 0; done
+  [ -n "$(planned manage)" ]
+}
+
+job_add() {
+  local node was_sealed=''
+  [[ ${#words[@]} -gt 0 || -n $witness ]] ||
     fail 2 "name the servers and their new drives, as in: sp-setup --add 10.0.0.4,/dev/sdb"
   parse_servers 0
   open_session
@@ -173,10 +178,18 @@ job_add() {
   for node in "${planned_nodes[@]}"; do check_addition "$node"; done
   if [ -n "$dry_run" ]; then
     show_growth
+    show_duties
     return
   fi
 
+  ! is_closed secrets >/dev/null || was_sealed=1
+  spread_config
+  ! gets_manager || for_all refresh_services "${nodes[@]}" "${hosts[@]}"
   grow
+  [ -z "$(planned reload)" ] || sp-node reload >&2
+  pass_duties
+  # Until a new node has confirmed that its log has no secrets, the status calls the cluster open.
+  [ -z "$was_sealed" ] || retry 30 is_closed secrets || true
   refresh_host_lists
   for node in "${planned_nodes[@]}"; do warn_of_missing_timers "$node"; done
   end_job "done. Data moves to new disks in the background"

@@ -6,13 +6,16 @@ host_number() { rows sp-host list | awk -F'\t' -v name="${name[$1]}" '$2 == name
 is_node() { [ "$(node_at "${address[$1]}")" != 0 ]; }
 is_host_up() { cell_is up "$1" 3 sp-host list; } # number
 is_our_driver_file() { holds "$1" grep -q '^# Made by storpool_mkconf' /etc/storpool.conf; }
-host_file() {
-  echo "$(sp-status --show-config | sed -n '/^\[host\]/,/^\[/s/^state_dir = "\(.*\)"$/\1/p' |
-    grep . || echo /var/lib/sp)/host"
-}
+host_file() { echo "$(listed host_state_dir)/host"; }
 
 check_host() { # server
-  local number stored node
+  local number stored node rooms
+  if [ -n "${room[$1]}" ]; then
+    ! is_node "$1" || fail 2 "${name[$1]} is a node. 'sp-setup --add --room' gives it its room"
+    rooms=$(listed room | cut -d' ' -f2 | sort -u | xargs)
+    [[ " $rooms " == *" ${room[$1]} "* ]] ||
+      fail 3 "no node is in room ${room[$1]}; nothing was changed. The rooms are: ${rooms:-none}"
+  fi
   if [ -n "$drivers" ]; then
     on "$1" storpool_mkconf --version >/dev/null ||
       fail 3 "${name[$1]}: install the package sp-compat there first"
@@ -52,6 +55,7 @@ join_host() { # server
   [ -n "$number" ] || sp-host add "${name[$1]}" >/dev/null
   number=$(host_number "$1")
   say "${name[$1]}: is host $number"
+  [ -z "${room[$1]}" ] || sp-host room "$number" "${room[$1]}" >&2
   if ! is_host_up "$number" && ! { cell_is 'enrolled|rotating' "$number" 8 sp-host list &&
     has "$1" "$(host_file)"; }; then
     on "$1" systemctl stop sp-block

@@ -27,10 +27,12 @@ Result<Layout> plan_servers(ConfigText file, const ClusterView& view, const std:
 Result<Layout> plan_retirement(ConfigText file, const ClusterView& view, const ClusterUse& use,
                                const std::vector<std::string>& names, bool are_dead);
 
-// Asks the cluster. Code::refused if the leaving disks have the only copy of some data, or if no
-// new drive comes and the other disks cannot take their data. If one comes, that adds the step
-// "inherit". This function alone does I/O.
-Status check_disks_may_leave(cli::Remote& remote, Layout& layout);
+// Asks the cluster. Code::refused if the leaving disks have the only copy of some data, or if
+// neither the other disks nor the new drives can take their data. This function alone does I/O.
+Status check_disks_may_leave(cli::Remote& remote, const ClusterView& view, const Layout& layout);
+// Code::refused if the node of the new drives could not keep all its data without the leaving disks.
+// A drive of unknown capacity passes: it is formatted, so an earlier run has judged it.
+Status check_new_drives_suffice(const ClusterView& view, const Layout& layout);
 
 // A line for each attachment that needs the servers before the cluster is shut down.
 std::string users_text(const ClusterView& view, const ClusterUse& use);

@@ -17,6 +17,7 @@ void ClusterView::Node::fields(api::Schema& v) {
   v("voting", voting);
   v("maintenance", maintenance);
   v("maintenanceUntil", maintenance_until_s);
+  v("room", room, api::as::optional);
 }
 
 void ClusterView::Host::fields(api::Schema& v) {
@@ -34,6 +35,19 @@ void ClusterView::Disk::fields(api::Schema& v) {
   v("state", state);
   v("serial", serial);
   v("journal", journal, api::as::optional);
+  v("objectsOnDiskSize", used_bytes, api::as::optional);
+  v("sectorsCount", sector_count, api::as::optional);
+}
+
+void ClusterView::Template::Erasure::fields(api::Schema& v) { v("scheme", scheme); }
+
+void ClusterView::Template::fields(api::Schema& v) {
+  v("name", name);
+  v("placeAll", group);
+  v("placeHead", head_group);
+  v("placeTail", tail_group);
+  v("replication", copies);
+  v("erasure", erasure);
 }
 
 void ClusterView::Group::fields(api::Schema& v) { v("disks", disks); }
@@ -71,6 +85,7 @@ void ClusterView::fields(api::Schema& v) {
   v("SpHostsList", hosts, api::as::optional);
   v("DisksList", disks);
   v("PlacementGroupsList", groups);
+  v("VolumeTemplatesList", templates);
   v("ServicesList", services);
   v("SpStatus", summary);
 }
@@ -150,7 +165,7 @@ Result<ClusterView> view_cluster(cli::Remote& remote) {
   api::Value::Object answers;
   // The status comes after the services, so it knows each restart that they show.
   for (const char* call :
-       {"SpNodesList", "DisksList", "PlacementGroupsList", "ServicesList", "SpStatus"}) {
+       {"SpNodesList", "DisksList", "PlacementGroupsList", "VolumeTemplatesList", "ServicesList", "SpStatus"}) {
     SP_TRY(api::Value answer, remote.get(call));
     answers.emplace_back(call, std::move(answer));
   }

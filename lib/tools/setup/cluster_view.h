@@ -20,6 +20,7 @@ struct ClusterView {
     std::string name, address, status, maintenance;
     bool voting = false;
     int64_t maintenance_until_s = 0;
+    std::string room{};
     void fields(api::Schema& v);
   };
   struct Host {
@@ -33,6 +34,7 @@ struct ClusterView {
     std::string device;
     bool is_flash = false;
     std::string state = "up", serial{}, journal{};
+    uint64_t used_bytes = 0, sector_count = 0;  // only of a disk that is up
     bool is_up() const { return state == "up" || state == "draining"; }
     NodeId node() const { return static_cast<NodeId>(server_number % 1000); }
     uint8_t server() const { return static_cast<uint8_t>(server_number / 1000 + 1); }
@@ -40,6 +42,16 @@ struct ClusterView {
   };
   struct Group {
     std::vector<uint32_t> disks;
+    void fields(api::Schema& v);
+  };
+  struct Template {
+    struct Erasure {
+      std::string scheme;
+      void fields(api::Schema& v);
+    };
+    std::string name, group, head_group, tail_group;
+    uint32_t copies = 0;
+    std::optional<Erasure> erasure{};
     void fields(api::Schema& v);
   };
   struct Service {
@@ -73,6 +85,7 @@ struct ClusterView {
   std::vector<Host> hosts;
   std::map<std::string, Disk> disks;
   std::map<std::string, Group> groups;  // by name
+  std::vector<Template> templates;
   Services services;
   Summary summary;
   void fields(api::Schema& v);

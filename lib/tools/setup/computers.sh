@@ -116,7 +116,7 @@ cell_is() { # regular expression, arguments of `cell`: a missing answer does not
   [[ $value =~ ^($1)$ ]]
 }
 
-setting() { sp-status --show-config | sed -n "s/^$1 = \"\(.*\)\"\$/\1/p"; }
+listed() { sp-setup-plan listed | sed -n "s/^$1 //p"; } # the first words of its lines
 has_level() { # feature level: a missing answer does not count as "no"
   local levels
   levels=$(sp-setup-plan level) || exit
@@ -153,7 +153,7 @@ list_computers() { # options of 'sp-setup-plan order'
     if [ "$kind" = node ] && is_local "${address[number]}"; then own=$number; fi
   done <<<"$list"
   [ -n "$own" ] || fail 2 "this host is no node: run it on ${name[nodes[0]]}"
-  id=$(setting id)
+  id=$(listed id)
 }
 
 role_of() { # computer

@@ -67,8 +67,10 @@ spread_config() { # [the file]
 }
 
 end_job() { # what was done
+  local line
   [ "${#skipped[@]}" -eq 0 ] ||
     say "warning: copy /etc/sp/sp.toml to these computers when they are back: ${skipped[*]}"
   say "$1"
   print_status
+  planned advice | while read -r line; do say "$line"; done
 }

@@ -7,7 +7,6 @@
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
 #include "tools/cli/text_file.h"
-#include "tools/setup/facts.h"
 
 namespace sp::setup {
 
@@ -16,6 +15,8 @@ namespace {
 std::string quoted_list(const std::vector<std::string>& texts) {
   return fmt::format("\"{}\"", fmt::join(texts, "\", \""));
 }
+
+std::string witness_note(NodeId node) { return fmt::format("the role of node {} is witness", node); }
 
 }  // namespace
 
@@ -58,6 +59,29 @@ std::vector<DiskNote> ConfigText::disk_notes() const {
   return notes;
 }
 
+void ConfigText::add_drive_note(NodeId node, const Drive& drive) {
+  add_comment(
+      fmt::format("{} of node {} is {},{}", drive.given_path, node, drive.path, drive.part_count));
+}
+
+std::vector<std::string> ConfigText::drive_notes() const {
+  std::vector<std::string> notes;
+  for (const cli::Line& line : cli::filled_lines(text_))
+    if (const auto words = split_at(' ', line.text);
+        line.text.starts_with("# sp-setup: /") && words.size() == 8)
+      notes.push_back(fmt::format("{} {} {}", words[5], words[2], words[7]));
+  return notes;
+}
+
+void ConfigText::name_witness(NodeId node) { add_comment(witness_note(node)); }
+
+NodeId ConfigText::witness() const {
+  for (const auto& [id, node] : config_.nodes)
+    if (node.servers.empty() && text_.find("# sp-setup: " + witness_note(id)) != std::string::npos)
+      return id;
+  return 0;
+}
+
 void ConfigText::add_comment(const std::string& comment) {
   append("# sp-setup: " + comment + "\n");
 }
@@ -68,6 +92,7 @@ Status ConfigText::add_node(const cli::NodeConfig& node) {
   if (!node.other_addresses.empty())
     lines += fmt::format("other_addresses = [{}]\n", quoted_list(node.other_addresses));
   if (!node.fault_set.empty()) lines += fmt::format("fault_set = \"{}\"\n", node.fault_set);
+  if (!node.room.empty()) lines += fmt::format("room = \"{}\"\n", node.room);
   if (!node.voting) lines += "voting = false\n";
   if (node.mgmt) lines += "mgmt = true\n";
   return append_section(lines);
@@ -205,26 +230,37 @@ Status ConfigText::remove_node(NodeId node) {
              : needs_hand(fmt::format("delete the sections of node {}", node));
 }
 
-Status ConfigText::set_flag(NodeId node, const std::string& key, const cli::Config& wanted) {
-  if (take_if_it_means(text_, wanted)) return {};
-  const std::string_view off = "false";
-  for (size_t at = 0; (at = text_.find(off, at)) != std::string::npos; ++at)
-    if (take_if_it_means(std::string(text_).replace(at, off.size(), "true"), wanted)) return {};
+Status ConfigText::add_key(NodeId node, const std::string& line, const cli::Config& wanted) {
   const std::string line_end = text_.find("\r\n") == std::string::npos ? "\n" : "\r\n";
-  if (insert_after(fmt::format("[node.{}]", node), line_end + key + " = true", wanted)) return {};
-  return needs_hand(fmt::format("set {} = true for node {}", key, node));
+  if (insert_after(fmt::format("[node.{}]", node), line_end + line, wanted)) return {};
+  return needs_hand(fmt::format("set {} for node {}", line, node));
 }
 
-Status ConfigText::let_vote(NodeId node) {
+Status ConfigText::set_flag(NodeId node, const std::string& key, bool value,
+                            const cli::Config& wanted) {
+  if (take_if_it_means(text_, wanted)) return {};
+  const std::string word = fmt::format("{}", value), other = fmt::format("{}", !value);
+  for (size_t at = 0; (at = text_.find(other, at)) != std::string::npos; ++at)
+    if (take_if_it_means(std::string(text_).replace(at, other.size(), word), wanted)) return {};
+  return add_key(node, key + " = " + word, wanted);
+}
+
+Status ConfigText::set_vote(NodeId node, bool votes) {
   cli::Config wanted = config_;
-  wanted.nodes.at(node).voting = true;
-  return set_flag(node, "voting", wanted);
+  wanted.nodes.at(node).voting = votes;
+  return set_flag(node, "voting", votes, wanted);
+}
+
+Status ConfigText::set_room(NodeId node, const std::string& room) {
+  cli::Config wanted = config_;
+  wanted.nodes.at(node).room = room;
+  return add_key(node, fmt::format("room = \"{}\"", room), wanted);
 }
 
 Status ConfigText::let_manage(NodeId node) {
   cli::Config wanted = config_;
   wanted.nodes.at(node).mgmt = true;
-  return set_flag(node, "mgmt", wanted);
+  return set_flag(node, "mgmt", true, wanted);
 }
 
 }  // namespace sp::setup

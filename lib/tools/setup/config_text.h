@@ -2,6 +2,7 @@
 // plain value. After each change that succeeds, config() is what text() means.
 #pragma once
 #include "tools/cli/config.h"
+#include "tools/setup/facts.h"
 
 namespace sp::setup {
 
@@ -22,6 +23,9 @@ class ConfigText {
   const std::string& text() const { return text_; }
   const cli::Config& config() const { return config_; }
   std::vector<DiskNote> disk_notes() const;  // the oldest first
+  NodeId witness() const;                    // by a comment; 0: none
+  // "NODE GIVEN_PATH PATH,PARTS" for each drive whose path was replaced, the oldest first.
+  std::vector<std::string> drive_notes() const;
 
   // Code::invalid if the result is no valid configuration.
   Status add_node(const cli::NodeConfig& node);
@@ -30,16 +34,20 @@ class ConfigText {
   // The section of a server goes with its last disk. The comments of the administrator stay.
   Status remove_disk(NodeId node, const std::string& path);
   Status remove_node(NodeId node);
-  Status let_vote(NodeId node);
+  Status set_vote(NodeId node, bool votes);
+  Status set_room(NodeId node, const std::string& room);  // of a node that has none
   Status let_manage(NodeId node);
   void add_note(const DiskNote& note);
-  void add_comment(const std::string& comment);
+  void add_drive_note(NodeId node, const Drive& drive);
+  void name_witness(NodeId node);
 
  private:
+  void add_comment(const std::string& comment);
   void append(const std::string& lines);
   Status append_section(const std::string& lines);
   bool take_if_it_means(std::string text, const cli::Config& wanted);
-  Status set_flag(NodeId node, const std::string& key, const cli::Config& wanted);
+  Status set_flag(NodeId node, const std::string& key, bool value, const cli::Config& wanted);
+  Status add_key(NodeId node, const std::string& line, const cli::Config& wanted);
   std::string without_sections(const std::string& name) const;
   Error needs_hand(const std::string& edit) const;
   bool insert_after(const std::string& anchor, const std::string& more, const cli::Config& wanted);

@@ -35,7 +35,7 @@ check_new_cluster() {
 plan_new_cluster() {
   local server
   meet_servers
-  id=$(setting id 2>/dev/null) || id=$(random_hex 8)
+  id=$(listed id 2>/dev/null) || id=$(random_hex 8)
   for server in "${servers[@]}"; do
     print_facts "$server" $((server - first_unnumbered))
   done >"$stage/facts"
@@ -43,6 +43,7 @@ plan_new_cluster() {
   own=$((own - first_unnumbered))
   ! is_hypervisor "$own" ||
     fail 2 "this host only uses volumes, so it may not manage the cluster: run it on ${address[1]}"
+  [ -z "${is_witness[own]:-}" ] || fail 2 "this host is the witness: run it on ${address[1]}"
   (umask 077 && random_hex 32 >"$stage/key" && random_hex 16 >"$stage/token")
   [ ! -e /etc/sp/key ] || cp /etc/sp/key "$stage/key"
   [ ! -e /etc/sp/token ] || sp-setup-plan token /etc/sp/token >"$stage/token"
@@ -103,7 +104,8 @@ create_defaults() {
   for node in "${planned_nodes[@]}"; do start_recovery_points "$node"; done
   fill_groups
   while read -r template group copies; do
-    sp-template create "$template" --place-all "$group" --copies "$copies" --exist-ok >&2
+    sp-template create "$template" --place-all "$group" --copies "$copies" \
+      --min-copies "$(planned min-copies)" --exist-ok >&2
   done < <(planned template)
 }
 

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "platform/base/limits.h"
+#include "platform/base/units.h"
 #include "tools/cli/remote.h"
 #include "tools/setup/change.h"
 
@@ -172,17 +173,35 @@ const ClusterView::Node* node_called(const ClusterView& view, const std::string&
   return found;
 }
 
-Status check_disks_may_leave(cli::Remote& remote, Layout& layout) {
+Status check_new_drives_suffice(const ClusterView& view, const Layout& layout) {
+  const NodeId node = layout.drives.front().node;
+  uint64_t used_bytes = 0, kept_bytes = 0, new_bytes = 0;
+  for (const PlacedDrive& placed : layout.drives) {
+    if (placed.drive.capacity_bytes == 0) return {};
+    new_bytes += placed.drive.capacity_bytes;
+  }
+  for (const auto& [key, disk] : view.disks) {
+    if (disk.node() != node) continue;
+    used_bytes += disk.used_bytes;
+    if (std::ranges::count(layout.leaving, disk.id) == 0) kept_bytes += disk.sector_count * 512;
+  }
+  const uint64_t needed_bytes = used_bytes * 100 / limits::fill_percent_planned;
+  if (needed_bytes <= kept_bytes + new_bytes) return {};
+  return Error(Code::refused,
+               fmt::format("the new drive is too small for the data of {}; nothing was changed. "
+                           "It has space for {}, and needs at least {}",
+                           layout.file.config().nodes.at(node).name, format_size(new_bytes),
+                           format_size(needed_bytes - kept_bytes)));
+}
+
+Status check_disks_may_leave(cli::Remote& remote, const ClusterView& view, const Layout& layout) {
   if (layout.leaving.empty()) return {};
   SP_TRY(const api::Value answer,
          remote.get(fmt::format("SpDisksCheckRemoval/{}", fmt::join(layout.leaving, ","))));
   const std::string loss = answer["loss"].text_or_empty(),
                     misfit = answer["misfit"].text_or_empty();
   if (loss.empty() && misfit.empty()) return {};
-  if (loss.empty() && !layout.drives.empty()) {
-    layout.steps.push_back(fmt::format("inherit {}", layout.drives.front().node));
-    return {};
-  }
+  if (loss.empty() && !layout.drives.empty()) return check_new_drives_suffice(view, layout);
   return Error(
       Code::refused,
       fmt::format(

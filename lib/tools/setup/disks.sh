@@ -60,19 +60,36 @@ medium_of() { # path
   fi
 }
 
+# Runs on the server of a drive. Prints the same for all its partitions and namespaces.
+whole_of() { # path
+  local sys
+  [ -b "$1" ] || return 0
+  sys=/sys/dev/block/$(mountpoint -x "$1")
+  [ ! -e "$sys/partition" ] || sys+=/..
+  [ ! -e "$sys/device" ] || sys+=/device
+  readlink -f "$sys" | tr -d ' #'
+}
+
+# Prints nothing for a drive that cannot be formatted, for example because it is a disk already.
+print_capacity() { # server, path, parts
+  local parts=()
+  [ "$3" -eq 1 ] || parts=(--parts "$3")
+  rows on "$1" sp-disk-init --cluster "$id" --id 1 --dry-run "${parts[@]}" "$2" 2>/dev/null |
+    awk -F'\t' '{ bytes += $5 } END { if (NR) printf "capacity %.0f\n", bytes }' || true
+}
+
 print_drive() { # server, its number in sp.toml or 0, path
-  local note="# sp-setup: $3 of node $2 is " drive named medium=nvme
+  local noted drive paths named medium=nvme whole
+  noted=$(listed "drive $2" 2>/dev/null | awk -v path="$3" '$1 == path { print $2 }') || true
+  noted=${noted##*$'\n'}
+  paths=$(listed "disk $2" 2>/dev/null) || true
   # When this runs a second time, a direct drive has no path any more, and after a reboot a path may
   # lead to another drive. So a comment in sp.toml keeps what each one has meant. For --add, an
   # existing path means the drive that it leads to today.
-  if drive=$(grep -sF "$note" /etc/sp/sp.toml | tail -n 1 | tr -d '\r') &&
-    [[ -n $direct || $drive != "$note"nvme:* ]] &&
+  if [[ -n $noted && (-n $direct || $noted != nvme:*) ]] &&
     { [ "$job" = create ] || ! has "$1" "$3"; }; then
-    drive=${drive#"$note"}
-  elif sp-status --show-config 2>/dev/null | awk -v section="[node.$2.server." -v path="\"$3\"" '
-    /^\[/ { inside = index($0, section) }
-    inside && index($0, path) { found = 1 }
-    END { exit !found }'; then
+    drive=$noted
+  elif grep -qxF -- "$3" <<<"$paths"; then
     drive=$3,1
   else
     drive=$(call "$1" describe_drive "$3") || fail 7 "${address[$1]} does not answer"
@@ -86,8 +103,14 @@ print_drive() { # server, its number in sp.toml or 0, path
       fi
     fi
   fi
-  [[ $drive == nvme:* ]] || medium=$(call "$1" medium_of "${drive%,*}")
-  echo "drive $3 ${drive/,/ } $medium"
+  if [[ $drive == nvme:* ]]; then
+    whole=${drive#nvme:} whole=${whole%%[:/,]*}
+  else
+    medium=$(call "$1" medium_of "${drive%,*}")
+    whole=$(call "$1" whole_of "${drive%,*}")
+  fi
+  echo "drive $3 ${drive/,/ } $medium $whole"
+  [ "$job" != replace-disk ] || print_capacity "$1" "${drive%,*}" "${drive#*,}"
 }
 
 disk_numbers() { # node

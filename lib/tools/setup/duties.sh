@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2016,SC2034,SC2154 # the parts of sp-setup share variables
-# What a management node does besides sp-mgmt: the timers that send to stores and sites.
+# Votes and management pass between nodes, with the timers that send to stores and sites.
 timer_folder=/etc/systemd/system/timers.target.wants
 outside_credentials=(/etc/sp/rclone.conf /etc/sp/replicate.key)
 
@@ -57,4 +57,37 @@ take_duties() { # node
 is_managing() { # node
   echo "sp-mgmt of ${name[$1]} has not started"
   sp-setup-plan managers | grep -qx "$1"
+}
+
+show_duties() {
+  local node
+  for node in $(planned vote); do echo "${name[node]}: would get a vote"; done
+  for node in $(planned unvote); do echo "${name[node]}: would lose its vote"; done
+  for node in $(planned manage); do echo "${name[node]}: would run sp-mgmt"; done
+}
+
+pass_duties() { # nodes that leave...
+  local node
+  for node in $(planned vote); do
+    retry 120 sp-node voting "$node" yes || fail 4 "$said"
+    say "${name[node]}: votes"
+  done
+  for node in $(planned manage); do
+    takes_part "$node" || continue
+    take_duties "$node"
+    retry 120 is_managing "$node" || fail 6 "$said. See 'journalctl -u sp-mgmt' there"
+  done
+  for node in "$@" $(planned unvote); do
+    cell_is yes "$node" 5 sp-node list || continue
+    retry 120 sp-node voting "$node" no || fail 4 "$said"
+    say "${name[node]}: has no vote any more"
+  done
+}
+
+# These read the addresses of the management services when they start.
+refresh_services() { # computer
+  takes_part "$1" || return 0
+  on "$1" sh -c 'for unit in sp-stat sp-api-proxy sp-csi-controller; do
+    ! systemctl -q is-active $unit || systemctl restart --no-block $unit; done' ||
+    say "warning: restart sp-stat and sp-api-proxy on ${name[$1]}"
 }

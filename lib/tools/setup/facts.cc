@@ -12,7 +12,49 @@ namespace sp::setup {
 
 namespace {
 
-constexpr uint64_t drive_parts_max = 99;
+constexpr uint64_t drive_parts_max = 99, drive_bytes_max = uint64_t{1} << 56;
+
+Status add_drive(const std::vector<std::string>& words, Computer& computer) {
+  SP_TRY(const uint64_t parts, parse_number(words[3], drive_parts_max));
+  if (parts == 0) return Error(Code::invalid, "a drive has at least one part");
+  const std::string& medium = words[4];
+  if (medium != "hdd" && medium != "ssd" && medium != "nvme")
+    return Error(Code::invalid, "the medium must be hdd, ssd or nvme");
+  if (computer.is_witness) return Error(Code::invalid, "a witness has no drives");
+  computer.drives.push_back({words[1], words[2], static_cast<uint32_t>(parts),
+                             medium == "hdd"   ? Medium::hdd
+                             : medium == "ssd" ? Medium::ssd
+                                               : Medium::nvme,
+                             words.size() == 6 ? words[5] : ""});
+  return {};
+}
+
+Status add_fact_of(Computer& computer, const std::vector<std::string>& words) {
+  if (words[0] == "drive" && (words.size() == 5 || words.size() == 6))
+    return add_drive(words, computer);
+  if (words[0] == "capacity" && words.size() == 2 && !computer.drives.empty()) {
+    SP_TRY(computer.drives.back().capacity_bytes, parse_number(words[1], drive_bytes_max));
+  } else if (words[0] == "journal" && words.size() >= 2) {
+    computer.journal_drive = words[1];
+    for (size_t index = 2; index < words.size(); ++index) {
+      std::optional<DiskId>& holder = computer.journal_holders.emplace_back();
+      if (words[index] == "-") continue;
+      SP_TRY(const uint64_t disk, parse_number(words[index], UINT16_MAX));
+      holder = static_cast<DiskId>(disk);
+    }
+  } else if (words[0] == "found" && words.size() == 3) {
+    SP_TRY(const uint64_t disk, parse_number(words[1], UINT16_MAX));
+    computer.found.emplace(static_cast<DiskId>(disk), words[2]);
+  } else if (words[0] == "room" && words.size() == 2 && !computer.is_witness) {
+    computer.room = words[1];
+  } else if (words[0] == "witness" && words.size() == 1 && computer.drives.empty() &&
+             computer.room.empty()) {
+    computer.is_witness = true;
+  } else {
+    return Error(Code::invalid, "it is neither a node nor a fact of one. See sp-setup-plan(8)");
+  }
+  return {};
+}
 
 Status add_fact(const std::vector<std::string>& words, std::vector<Computer>& computers) {
   if (words[0] == "node" && (words.size() == 4 || words.size() == 5)) {
@@ -25,34 +67,9 @@ Status add_fact(const std::vector<std::string>& words, std::vector<Computer>& co
                          {}});
     return {};
   }
-  if (words[0] == "journal" && words.size() >= 2 && !computers.empty()) {
-    Computer& computer = computers.back();
-    computer.journal_drive = words[1];
-    for (size_t index = 2; index < words.size(); ++index) {
-      std::optional<DiskId>& holder = computer.journal_holders.emplace_back();
-      if (words[index] == "-") continue;
-      SP_TRY(const uint64_t disk, parse_number(words[index], UINT16_MAX));
-      holder = static_cast<DiskId>(disk);
-    }
-    return {};
-  }
-  if (words[0] == "found" && words.size() == 3 && !computers.empty()) {
-    SP_TRY(const uint64_t disk, parse_number(words[1], UINT16_MAX));
-    computers.back().found.emplace(static_cast<DiskId>(disk), words[2]);
-    return {};
-  }
-  if (words[0] != "drive" || words.size() != 5 || computers.empty())
-    return Error(Code::invalid, "it is neither a node nor a drive of one. See sp-setup-plan(8)");
-  SP_TRY(const uint64_t parts, parse_number(words[3], drive_parts_max));
-  if (parts == 0) return Error(Code::invalid, "a drive has at least one part");
-  const std::string& medium = words[4];
-  if (medium != "hdd" && medium != "ssd" && medium != "nvme")
-    return Error(Code::invalid, "the medium must be hdd, ssd or nvme");
-  computers.back().drives.push_back({words[1], words[2], static_cast<uint32_t>(parts),
-                                     medium == "hdd"   ? Medium::hdd
-                                     : medium == "ssd" ? Medium::ssd
-                                                       : Medium::nvme});
-  return {};
+  if (computers.empty())
+    return Error(Code::invalid, "the first line must be a node. See sp-setup-plan(8)");
+  return add_fact_of(computers.back(), words);
 }
 
 }  // namespace

@@ -19,6 +19,8 @@ struct Drive {
   std::string path;        // the same after a reboot
   uint32_t part_count = 1;
   Medium medium = Medium::ssd;
+  std::string whole{};          // equal for partitions and namespaces of one drive; empty: unknown
+  uint64_t capacity_bytes = 0;  // for data, of all its parts; 0: unknown
 
   std::vector<std::string> disk_paths() const;  // one for each part
 };
@@ -33,6 +35,8 @@ struct Computer {
   // Whose journal each partition of it is, or the undivided drive. 0: a spare. None: no journal.
   std::vector<std::optional<DiskId>> journal_holders{};
   std::map<DiskId, std::string> found{};  // the disks of the cluster on its drives
+  std::string room{};
+  bool is_witness = false;
 };
 
 // Code::invalid names the line.

@@ -6,6 +6,7 @@
 
 #include "platform/base/limits.h"
 #include "tools/setup/journal_plan.h"
+#include "tools/setup/shape.h"
 
 namespace sp::setup {
 
@@ -56,7 +57,7 @@ Result<NodeId> free_node_number(const cli::Config& config, const ClusterView& vi
 }
 
 struct Census {
-  size_t nodes = 0, voters = 0, mgmt = 0, with_fault_set = 0;
+  size_t voters = 0, mgmt = 0, with_fault_set = 0;
 };
 
 Census take_census(const cli::Config& config, const ClusterView& view) {
@@ -64,7 +65,6 @@ Census take_census(const cli::Config& config, const ClusterView& view) {
   for (const auto& [id, node] : config.nodes) {
     if (is_removed(view, id)) continue;
     const auto row = view.nodes.find(std::to_string(id));
-    ++census.nodes;
     census.voters += row == view.nodes.end() ? node.voting : row->second.voting;
     census.mgmt += node.mgmt;
     census.with_fault_set += !node.fault_set.empty();
@@ -72,7 +72,31 @@ Census take_census(const cli::Config& config, const ClusterView& view) {
   return census;
 }
 
-// `candidates`: the new nodes with drives from this one on.
+// Refuses what would break the rooms or the witness that the cluster has. `id`: 0 for a new node.
+Status check_place(const ConfigText& file, const Computer& computer, NodeId id) {
+  const cli::NodeConfig listed = id == 0 ? cli::NodeConfig() : file.config().nodes.at(id);
+  const NodeId witness = file.witness();
+  const auto invalid = [&](const std::string& text) {
+    return Error(Code::invalid, computer.name + ' ' + text);
+  };
+  if (computer.is_witness && witness != 0 && witness != id)
+    return invalid(fmt::format("would be a second witness. First run 'sp-setup --remove {} --yes'",
+                               file.config().nodes.at(witness).name));
+  if (computer.is_witness && (!listed.servers.empty() || !listed.room.empty()))
+    return invalid("has disks or a room, so it cannot be the witness. Name a third computer");
+  if (id != 0 && id == witness && (!computer.drives.empty() || !computer.room.empty()))
+    return invalid("is the witness, which has no drives and no room. Remove it, and add it again");
+  if (!listed.room.empty() && !computer.room.empty() && listed.room != computer.room)
+    return invalid(fmt::format("is in room {}. To move it, remove it and add it again", listed.room));
+  const std::set<std::string> rooms = rooms_in(file.config());
+  const bool needs_room = !computer.room.empty() || (!computer.drives.empty() && listed.servers.empty());
+  if (rooms.size() < 2 || !needs_room || rooms.contains(computer.room) || !listed.room.empty())
+    return {};
+  return invalid(fmt::format("must be in one of the two rooms. Write --room {} before it",
+                             fmt::join(rooms, " or --room ")));
+}
+
+// `candidates`: the new nodes with drives from this one on. 0 if the shape decides the votes.
 Result<NodeId> add_new_node(Layout& layout, const ClusterView& view, const Computer& computer,
                             size_t candidates) {
   const cli::Config& config = layout.file.config();
@@ -84,10 +108,10 @@ Result<NodeId> add_new_node(Layout& layout, const ClusterView& view, const Compu
       return Error(Code::invalid,
                    "the cluster has fault sets. Name that of " + node.name + " with --fault-set");
     // With racks, only the administrator can tell whether more votes in one of them do harm.
-    node.voting =
+    node.voting = candidates > 0 &&
         node.fault_set.empty() && census.voters < voters_wanted(census.voters + candidates);
     // The operator's certificate is not on the new node.
-    node.mgmt = census.mgmt < mgmt_nodes_max && config.cert_file.empty();
+    node.mgmt = node.room.empty() && census.mgmt < mgmt_nodes_max && config.cert_file.empty();
   }
   SP_CHECK(layout.file.add_node(node));
   return id;
@@ -189,7 +213,7 @@ Status place_new_drive(Layout& layout, const ClusterView& view, const Computer& 
   return {};
 }
 
-void add_growth_remarks(Layout& layout, const ClusterView& view) {
+void remark_on_new_groups(Layout& layout, const ClusterView& view) {
   std::set<std::string> new_groups;
   for (const PlacedDrive& placed : layout.drives)
     for (const std::string& group : placed.groups)
@@ -198,11 +222,6 @@ void add_growth_remarks(Layout& layout, const ClusterView& view) {
     layout.remarks.push_back(fmt::format(
         "the group {0} is new. It stores data after 'sp-template create {0} --place-all {0}'",
         group));
-  const Census census = take_census(layout.file.config(), view);
-  if (census.voters < voters_wanted(census.nodes))
-    layout.remarks.push_back(
-        fmt::format("{} of {} nodes vote. Consider {} votes; see 'sp-node voting'", census.voters,
-                    census.nodes, voters_wanted(census.nodes)));
 }
 
 }  // namespace
@@ -214,22 +233,28 @@ Result<Layout> plan_growth(ConfigText file, const std::vector<Computer>& compute
   size_t candidates = 0;
   for (const Computer& computer : computers) {
     SP_TRY(const NodeId id, listed_node(layout.file.config(), view, computer));
+    SP_CHECK(check_place(layout.file, computer, id));
     layout.nodes.push_back(id);
     candidates += id == 0 && !computer.drives.empty();
   }
+  const bool names_witness = std::ranges::any_of(computers, &Computer::is_witness);
   for (size_t index = 0; index < computers.size(); ++index) {
     const Computer& computer = computers[index];
     NodeId& id = layout.nodes[index];
     if (id == 0) {
-      SP_TRY(id, add_new_node(layout, view, computer, candidates));
+      const bool votes_by_shape = names_witness || !computer.room.empty();
+      SP_TRY(id, add_new_node(layout, view, computer, votes_by_shape ? 0 : candidates));
       candidates -= !computer.drives.empty();
+    } else if (!computer.room.empty() && layout.file.config().nodes.at(id).room.empty()) {
+      SP_CHECK(layout.file.set_room(id, computer.room));
     }
+    if (computer.is_witness && layout.file.witness() == 0) layout.file.name_witness(id);
     for (const Drive& drive : computer.drives)
       SP_CHECK(place_new_drive(layout, view, computer, find_drive(layout.file, id, drive), groups,
                                replaced));
     SP_CHECK(place_journals(layout, id, computer, view));
   }
-  if (replaced.empty()) add_growth_remarks(layout, view);
+  if (replaced.empty()) remark_on_new_groups(layout, view);
   return layout;
 }
 

@@ -40,9 +40,9 @@ close_after_upgrade() {
 }
 
 only_uses_volumes() { # node
-  cell_is no "$1" 5 sp-node list &&
-    [ -z "$(sp-status --show-config |
-      sed -n "/^\[node\.$1[].]/,/^\$/{/^mgmt = true/p; /^disks = /p}")" ]
+  local duties
+  duties=$(listed "manage $1" && listed "disk $1") || exit
+  cell_is no "$1" 5 sp-node list && [ -z "$duties" ]
 }
 
 # The cluster refuses this for a node with a portal or a target service.
@@ -104,7 +104,7 @@ end_hardening() { # computers
       require-tls) sp-token update "$token" --plain-http no >&2 ;;
     esac
   done <<<"$tokens"
-  for computer; do on "$computer" rm -f "$(setting key_file)" "$token_file.second"; done
+  for computer; do on "$computer" rm -f "$(listed key_file)" "$token_file.second"; done
   [ "${#skipped[@]}" -gt 0 ] || insist is_closed secrets
 }
 

@@ -39,7 +39,8 @@ cli::NodeConfig node_of(const Computer& computer, NodeId id) {
   node.address = computer.addresses.front();
   node.other_addresses.assign(computer.addresses.begin() + 1, computer.addresses.end());
   node.fault_set = computer.fault_set;
-  node.voting = false;
+  node.room = computer.room;
+  node.voting = computer.is_witness;
   return node;
 }
 
@@ -67,9 +68,7 @@ Status record_drive(Layout& layout, PlacedDrive& placed, const Computer& compute
         preferred_server != 0 ? preferred_server : choose_server(layout, placed, computer);
     SP_CHECK(layout.file.add_disks(placed.node, placed.server, drive.disk_paths()));
   }
-  if (drive.path != drive.given_path)
-    layout.file.add_comment(fmt::format("{} of node {} is {},{}", drive.given_path, placed.node,
-                                        drive.path, drive.part_count));
+  if (drive.path != drive.given_path) layout.file.add_drive_note(placed.node, drive);
   DiskId id = placed.first_id;
   for (const std::string& path : drive.disk_paths())
     layout.file.add_note({id++, placed.node, path, placed.groups});
@@ -85,6 +84,8 @@ std::string layout_text(const Layout& layout) {
         fmt::format("node {} {} {} {} {} {}{}\n", id, node.name, node.address,
                     io::Address{node.address, node.beacon_port}.text(), node.voting ? "yes" : "no",
                     node.mgmt ? "yes" : "no", node.fault_set.empty() ? "" : " " + node.fault_set);
+    if (!node.room.empty()) text += fmt::format("room {} {}\n", id, node.room);
+    if (id == layout.file.witness()) text += fmt::format("witness {}\n", id);
   }
   std::map<std::string, std::vector<uint32_t>> groups;
   for (const PlacedDrive& placed : layout.drives) {
@@ -105,8 +106,28 @@ std::string layout_text(const Layout& layout) {
     text += fmt::format("group {} {}\n", name, fmt::join(ids, " "));
   for (const NewTemplate& row : layout.templates)
     text += fmt::format("template {} {} {}\n", row.name, row.group, row.copies);
+  if (!layout.templates.empty()) text += fmt::format("min-copies {}\n", layout.min_copies);
   for (const std::string& step : layout.steps) text += step + "\n";
   for (const std::string& remark : layout.remarks) text += "remark " + remark + "\n";
+  for (const std::string& advice : layout.advice) text += "advice " + advice + "\n";
+  return text;
+}
+
+std::string listing_text(const ConfigText& file) {
+  const cli::Config& config = file.config();
+  std::string text = fmt::format("id {:016x}\nkey_file {}\ntoken_file {}\nhost_state_dir {}\n",
+                                 config.cluster_id, config.key_file, config.token_file,
+                                 config.host.value_or(cli::NodeConfig()).state_dir);
+  for (const auto& [id, node] : config.nodes) {
+    text += fmt::format("node {} {} {}\n", id, node.name, node.address);
+    if (!node.other_addresses.empty())
+      text += fmt::format("other_addresses {} {}\n", id, fmt::join(node.other_addresses, "+"));
+    if (!node.room.empty()) text += fmt::format("room {} {}\n", id, node.room);
+    if (node.mgmt) text += fmt::format("manage {} yes\n", id);
+    for (const auto& [instance, server] : node.servers)
+      for (const std::string& path : server.disks) text += fmt::format("disk {} {}\n", id, path);
+  }
+  for (const std::string& note : file.drive_notes()) text += "drive " + note + "\n";
   return text;
 }
 

@@ -1,11 +1,6 @@
 # shellcheck shell=bash disable=SC2016,SC2034,SC2154 # the parts of sp-setup share variables
 # sp-setup --rejoin: a node or host that has a new system gets its number, keys and disks back.
 
-listed_paths() { # node
-  sp-status --show-config | sed -n "/^\[node\.$1\.server\./,/^disks/s/^disks = //p" |
-    grep -o '"[^"]*"' | tr -d '"' || true
-}
-
 disks_on() { # server, paths...: prints "DISK PATH"
   rows on "$1" sp-disk-scan "${@:2}" 2>/dev/null |
     awk -F'\t' -v id="$id" '$3 == id { print $2, $1 }' || true
@@ -14,7 +9,7 @@ disks_on() { # server, paths...: prints "DISK PATH"
 # The paths of sp.toml come first, because the plan takes the first one for each disk.
 print_found() { # server, node
   local disk path
-  for path in $(listed_paths "$2"); do
+  for path in $(listed "disk $2"); do
     disks_on "$1" "$path" | sed "s,^\([0-9]*\) .*,found \1 $path,"
   done
   {
@@ -138,6 +133,7 @@ job_rejoin() {
     return
   fi
 
+  spread_config
   grow
   [ "${manages[node]}" = no ] || take_duties "$node"
   for unit in $(planned "unit $node"); do on "$node" systemctl enable --quiet --now "$unit"; done

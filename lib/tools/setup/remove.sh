@@ -27,30 +27,11 @@ check_leaving() { # computer
 show_removal() {
   local computer
   show_new_config
-  for computer in $(planned vote); do echo "${name[computer]}: would get a vote"; done
-  for computer in $(planned manage); do echo "${name[computer]}: would run sp-mgmt"; done
+  show_duties
   for computer in "${leaving[@]}"; do
     leaving_disks "$computer" | sed "s/^/${name[computer]}: would empty and forget disk /"
     planned "detach $computer" | sed "s/.* //; s/^/${name[computer]}: would detach volume /"
     echo "${name[computer]}: would leave, and its keys and tokens would end"
-  done
-}
-
-pass_duties() {
-  local node
-  for node in $(planned vote); do
-    retry 120 sp-node voting "$node" yes || fail 4 "$said"
-    say "${name[node]}: votes"
-  done
-  for node in $(planned manage); do
-    takes_part "$node" || continue
-    take_duties "$node"
-    retry 120 is_managing "$node" || fail 6 "$said. See 'journalctl -u sp-mgmt' there"
-  done
-  for node in "${leaving_nodes[@]}"; do
-    cell_is yes "$node" 5 sp-node list || continue
-    retry 120 sp-node voting "$node" no || fail 4 "$said"
-    say "${name[node]}: has no vote any more"
   done
 }
 
@@ -102,7 +83,7 @@ clear_computer() { # computer
   is_alive "$1" || return 0
   call "$1" end_units none
   # shellcheck disable=SC2046 # paths without blanks
-  erase_keys "$1" $(listed_paths "$1")
+  erase_keys "$1" $(listed "disk $1")
   # shellcheck disable=SC2046
   call "$1" remove_secrets "${state_dir[$1]}" "$key_file" "$token_file" $(spare_credentials "$1")
   say "${name[$1]}: has no keys and tokens any more"
@@ -139,7 +120,6 @@ detach_volumes() { # computer
   done < <(planned "detach $1")
 }
 
-has_ended_beacon() { ! on "$1" systemctl -q is-active sp-beacon; }
 remove_node() { # node
   if is_member "$1"; then
     if is_alive "$1"; then
@@ -151,7 +131,6 @@ remove_node() { # node
     retry 120 sp-node remove "$1" --yes ${dead:+--force} || ! is_member "$1" || fail 1 "$said"
     say "${name[$1]}: is removed"
   fi
-  ! is_alive "$1" || retry 30 has_ended_beacon "$1" || true
   clear_computer "$1"
 }
 
@@ -166,14 +145,6 @@ revoke_tokens() { # computer
   local tokens token
   tokens=$(rows sp-token list | awk -F'\t' -v computer="$1" '$10 == computer { print $1 }')
   for token in $tokens; do sp-token revoke "$token" --yes >&2; done
-}
-
-# These read the addresses of the management services when they start.
-refresh_services() { # computer
-  takes_part "$1" || return 0
-  on "$1" sh -c 'for unit in sp-stat sp-api-proxy sp-csi-controller; do
-    ! systemctl -q is-active $unit || systemctl restart --no-block $unit; done' ||
-    say "warning: restart sp-stat and sp-api-proxy on ${name[$1]}"
 }
 
 warn_of_drivers() { # computer
@@ -211,7 +182,7 @@ job_remove() {
   for computer in "${leaving[@]}"; do detach_volumes "$computer"; done
   for computer in "${leaving_nodes[@]}"; do tell_leaving "$computer"; done
   [ "${#leaving_nodes[@]}" -eq 0 ] || spread_config
-  pass_duties
+  pass_duties "${leaving_nodes[@]}"
   drain_disks "${leaving_nodes[@]}"
   for computer in "${leaving[@]}"; do
     if [[ " ${leaving_nodes[*]} " == *" $computer "* ]]; then

@@ -153,27 +153,6 @@ check_shrinking() {
   done
 }
 
-# Runs on a node.
-bytes_of() { # paths...
-  local path
-  for path; do blockdev --getsize64 "$path" 2>/dev/null || stat -Lc %s "$path"; done
-}
-
-# If no other node can take the data, this one must keep it below the limit of a drain.
-check_room() { # node
-  local paths needed
-  [ -n "$(planned inherit)" ] || return 0
-  paths=$(each_new_disk list_disk "$1" | cut -d' ' -f3)
-  [ -n "$paths" ] || return 0
-  needed=$(rows sp-disk list | awk -F'\t' -v node="$1" -v old=" $(leaving_disks "$1" | xargs) " '
-    $2 % 1000 == node { used += $5; if (!index(old, " " $1 " ")) kept += $6 * 4096 }
-    END { printf "%.0f", used / 0.9 - kept }')
-  # shellcheck disable=SC2086 # paths without blanks
-  call "$1" bytes_of $paths | awk -v needed="$needed" '{ n += $1 } END { exit n < needed }' ||
-    fail 5 "the new drive is too small for the data of ${name[$1]}; nothing was changed." \
-      "It needs at least $(numfmt --to=iec-i --suffix=B "$needed")"
-}
-
 job_remove_disk() {
   local disk outcome='done'
   [[ ${words[*]} =~ ^[0-9][0-9\ ]*$ ]] ||
@@ -218,7 +197,6 @@ job_replace_disk() {
   make_plan replace "${groups[@]/#/--group=}" "$stage/facts" "$stage/sp.toml" "${old[@]}"
   check_copies
   check_addition "$node"
-  check_room "$node"
   check_shrinking
   if [ -n "$dry_run" ]; then
     show_growth
@@ -226,6 +204,7 @@ job_replace_disk() {
     return
   fi
 
+  spread_config
   grow
   shrink
   new=$(disk_numbers "$node" | xargs)

@@ -95,12 +95,11 @@ collect() { # computer, folder, items...
 reported_computers() {
   sp-setup-plan order --timeout 5s | cut -d' ' -f3,4 && return
   note_missing "the list of hosts"
-  sp-status --show-config | awk -F'"' '/^name = / { name = $2 } /^address = / { print name, $2 }' ||
-    note_missing "the list of nodes"
+  listed node | cut -d' ' -f2,3 || note_missing "the list of nodes"
 }
 
 job_report() {
-  local computer list listed at
+  local computer list called at
   [ "${#words[@]}" -eq 0 ] ||
     fail 2 "--report takes one file, as in: sp-setup --report report.tar.gz"
   [[ ! -e $report && ! -L $report ]] || fail 5 "$report exists: remove it, or choose another name"
@@ -109,8 +108,8 @@ job_report() {
   mkdir "$stage/sp-report"
   own=0 address=(here) name=("$(uname -n)")
   list=$(reported_computers)
-  while read -r listed at; do
-    [ -z "$at" ] || is_local "$at" || nodes+=("${#name[@]}") name+=("$listed") address+=("$at")
+  while read -r called at; do
+    [ -z "$at" ] || is_local "$at" || nodes+=("${#name[@]}") name+=("$called") address+=("$at")
   done <<<"$list"
   collect 0 cluster "${cluster_items[@]}"
   for computer in 0 "${nodes[@]}"; do

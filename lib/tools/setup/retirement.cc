@@ -7,6 +7,7 @@
 #include "api/findings.h"
 #include "tools/cli/own_host.h"
 #include "tools/setup/change.h"
+#include "tools/setup/shape.h"
 
 namespace sp::setup {
 
@@ -24,6 +25,7 @@ struct Retirement {
   Status check_voters_are_up() const;
   Status check_attachments();
   Status pass_votes();
+  Status do_without_witness(const std::set<NodeId>& voters);
   Status pass_management();
   std::vector<NodeId> candidates(const std::string& role, const std::set<NodeId>& holders) const;
   Status is_as_said(const std::string& name, bool is_up) const;
@@ -129,10 +131,11 @@ Status Retirement::check_attachments() {
 }
 
 // The nodes that could get a duty, the best one first: in a fault set that has the fewest holders,
-// chosen by an earlier run, and with disks.
+// chosen by an earlier run, and with disks. With rooms, only those of a room that lacks a holder.
 std::vector<NodeId> Retirement::candidates(const std::string& role,
                                            const std::set<NodeId>& holders) const {
   const auto& nodes = layout.file.config().nodes;
+  const bool has_rooms = !rooms_in(layout.file.config()).empty();
   std::map<std::tuple<size_t, bool, bool, NodeId>, NodeId> ranked;
   for (const ClusterUse::Key& key : use.keys) {
     const ClusterView::Node* const row = view.node(key.node);
@@ -141,6 +144,12 @@ std::vector<NodeId> Retirement::candidates(const std::string& role,
         key.roles.find(role) == std::string::npos)
       continue;
     const cli::NodeConfig& node = nodes.at(key.node);
+    const auto in_room = std::ranges::count_if(holders, [&](NodeId holder) {
+      return nodes.contains(holder) && nodes.at(holder).room == node.room;
+    });
+    if (node.id == layout.file.witness() ||
+        (has_rooms && (node.room.empty() || static_cast<size_t>(in_room) >= duties_per_room)))
+      continue;
     const auto neighbours = std::ranges::count_if(holders, [&](NodeId holder) {
       return !node.fault_set.empty() && nodes.contains(holder) &&
              nodes.at(holder).fault_set == node.fault_set;
@@ -164,16 +173,28 @@ Status Retirement::pass_votes() {
   const size_t possible = voters.size() + candidates("voter", voters).size();
   if (possible == 0) return Error(Code::refused, "no other node could vote. Add a node first");
   const size_t wanted = voters_wanted(std::min(possible, std::max<size_t>(before, 3)));
-  while (voters.size() < wanted) {
+  while (voters.size() < wanted && !candidates("voter", voters).empty()) {
     const NodeId next = candidates("voter", voters).front();
-    SP_CHECK(layout.file.let_vote(next));
+    SP_CHECK(layout.file.set_vote(next, true));
     layout.steps.push_back(fmt::format("vote {}", next));
     voters.insert(next);
   }
   if (voters.size() < 3 && before >= 3)
     layout.remarks.emplace_back(
         "fewer than three nodes will vote, so the loss of one can stop the cluster");
-  return {};
+  return leaving.contains(layout.file.witness()) ? do_without_witness(voters) : Status();
+}
+
+// With two votes, the loss of either server would stop the other.
+Status Retirement::do_without_witness(const std::set<NodeId>& voters) {
+  if (!rooms_in(layout.file.config()).empty())
+    layout.advice.emplace_back(
+        "warning: without a witness, the loss of a room stops the other. Add a witness with "
+        "'sp-setup --add --witness ADDRESS'");
+  if (voters.size() != 2 || !layout.file.config().nodes.contains(*voters.rbegin())) return {};
+  layout.steps.push_back(fmt::format("unvote {}", *voters.rbegin()));
+  warn_of_shape(layout, sites_of(layout, view), {*voters.begin()});
+  return layout.file.set_vote(*voters.rbegin(), false);
 }
 
 Status Retirement::pass_management() {
@@ -185,8 +206,9 @@ Status Retirement::pass_management() {
     if (node.mgmt && !leaving.contains(id)) managers.insert(id);
   }
   if (count == managers.size()) return {};
+  const size_t count_max = rooms_in(before).empty() ? mgmt_nodes_max : 2 * duties_per_room;
   // The operator's certificate is not on the other nodes.
-  while (before.cert_file.empty() && managers.size() < std::min(count, mgmt_nodes_max)) {
+  while (before.cert_file.empty() && managers.size() < std::min(count, count_max)) {
     const std::vector<NodeId> next = candidates("mgmt", managers);
     if (next.empty()) break;
     SP_CHECK(layout.file.let_manage(next.front()));

@@ -8,7 +8,7 @@ need_admin() {
   [ "$role" = admin ] ||
     fail 8 "the token of this node has the role $role, but the job needs admin:" \
       "run it on a management node"
-  token_file=$(setting token_file)
+  token_file=$(listed token_file)
 }
 
 # Prints nothing if the file is missing or holds no token. The other computer may have another

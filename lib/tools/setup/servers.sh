@@ -1,33 +1,49 @@
 # shellcheck shell=bash disable=SC2016,SC2034,SC2154 # the parts of sp-setup share variables
 # The servers of the command line: from its words to the plan of sp-setup-plan.
 # Until the plan has numbered them, their index is above that of all nodes and hosts.
-servers=() other_addresses=() drives=() journal_drive=() fault_set=()
-beacon=() votes=() manages=() planned_nodes=()
+servers=() other_addresses=() drives=() journal_drive=() fault_set=() room=()
+beacon=() is_witness=() votes=() manages=() planned_nodes=()
 first_unnumbered=10000
 
 server_form='^[0-9A-Fa-f:][0-9A-Fa-f:.]*(\+[0-9A-Fa-f:.]*){0,3}(,/[A-Za-z0-9_./:@+=#-]+){0,99}'
 server_form+='(,journal=/[A-Za-z0-9_./:@+=#-]+)?$'
 
-parse_servers() { # index of the first one in `words`
-  local index server list rack=''
-  if [ -n "${fault_set_from[${#words[@]}]:-}" ]; then
-    [ "${#fault_set_from[@]}" -eq 1 ] ||
-      fail 2 "with several fault sets, write each --fault-set before its servers"
-    rack=${fault_set_from[*]}
+# Prints the value of --fault-set or --room for a word of the command line.
+value_before() { # option, the array of its values by the index of the next word, index
+  local -n from=$2
+  local index value=''
+  if [ -n "${from[${#words[@]}]:-}" ]; then
+    [ "${#from[@]}" -eq 1 ] || fail 2 "with several of them, write each $1 before its servers"
+    value=${from[*]}
   fi
-  for index in "${!words[@]}"; do
-    rack=${fault_set_from[index]:-$rack} server=$((first_unnumbered + index))
+  for index in "${!from[@]}"; do [ "$index" -gt "$3" ] || value=${from[index]}; done
+  [[ -z $value || $value =~ $plain ]] ||
+    fail 2 "'$value' is no name of a $(tr - ' ' <<<"${1#--}"): use letters, digits, '_', '-' and '.'"
+  echo "$value"
+}
+
+# The witness comes last, in no room and no fault set.
+parse_servers() { # index of the first one in `words`
+  local index server list all=("${words[@]}" ${witness:+"$witness"})
+  [[ $witness != *,* ]] || fail 2 "a witness has no drives: write only its address after --witness"
+  for index in "${!all[@]}"; do
     [ "$index" -ge "$1" ] || continue
-    [[ -z $rack || $rack =~ $plain ]] ||
-      fail 2 "'$rack' is no name of a fault set: use letters, digits, '_', '-' and '.'"
-    [[ ${words[index]} =~ $server_form && ${words[index]%%[+,]*} == *[.:]* ]] ||
-      fail 2 "'${words[index]}' is no server: write its IP address and the paths of up to 99" \
+    server=$((first_unnumbered + index))
+    fault_set[server]='' room[server]=''
+    if [ "$index" -lt "${#words[@]}" ]; then
+      fault_set[server]=$(value_before --fault-set fault_set_from "$index")
+      room[server]=$(value_before --room room_from "$index")
+    else
+      is_witness[server]=1
+    fi
+    [[ ${all[index]} =~ $server_form && ${all[index]%%[+,]*} == *[.:]* ]] ||
+      fail 2 "'${all[index]}' is no server: write its IP address and the paths of up to 99" \
         "disks, with commas between, and last any journal=DRIVE. Join the addresses of up to four" \
-        "networks with '+'$(guess "${words[0]}")"
-    [[ ${words[index]} != *,journal=* ]] || journal_drive[server]=${words[index]##*,journal=}
-    IFS=, read -r "address[server]" list <<<"${words[index]%,journal=*}"
+        "networks with '+'$(guess "${all[0]}")"
+    [[ ${all[index]} != *,journal=* ]] || journal_drive[server]=${all[index]##*,journal=}
+    IFS=, read -r "address[server]" list <<<"${all[index]%,journal=*}"
     IFS=+ read -r "address[server]" "other_addresses[server]" <<<"${address[server]}"
-    servers+=("$server") drives[server]=${list//,/ } fault_set[server]=$rack
+    servers+=("$server") drives[server]=${list//,/ }
   done
 }
 
@@ -87,6 +103,8 @@ print_facts() { # server, its number in sp.toml or 0
   cores=$(on "$1" nproc)
   echo "node ${name[$1]} ${address[$1]}${other_addresses[$1]:++}${other_addresses[$1]}" \
     "$cores ${fault_set[$1]}"
+  [ -z "${room[$1]}" ] || echo "room ${room[$1]}"
+  [ -z "${is_witness[$1]:-}" ] || echo witness
   for path in ${drives[$1]}; do print_drive "$1" "$2" "$path"; done
   [ -z "${journal_drive[$1]:-}" ] || print_journal_drive "$1"
 }
@@ -100,7 +118,8 @@ make_plan() { # verb and arguments of sp-setup-plan
   while read -r node rest; do
     read -r 'name[node]' 'address[node]' 'beacon[node]' \
       'votes[node]' 'manages[node]' 'fault_set[node]' <<<"$rest"
-    planned_nodes+=("$node")
+    planned_nodes+=("$node") room[node]=$(planned "room $node")
+    [ "$(planned witness)" != "$node" ] || is_witness[node]=1
     find_host_key "$node"
     rest=$(servers_of "$node" | cut -d' ' -f2 | xargs)
     [[ ${rest:-4711} == 4711 ]] ||
@@ -121,6 +140,7 @@ is_hypervisor() { [[ ${votes[$1]} == no && ${manages[$1]} == no ]] && ! has_disk
 server_units() { servers_of "$1" | awk '{ print "sp-serve@" $1 }'; }
 start_node() {
   local units=(sp-beacon sp-block sp-stat)
+  [ -z "${is_witness[$1]:-}" ] || units=(sp-beacon sp-stat)
   [ "${manages[$1]}" = no ] || units+=(sp-mgmt)
   mapfile -t -O "${#units[@]}" units < <(server_units "$1")
   say "${name[$1]}: starts ${units[*]}"

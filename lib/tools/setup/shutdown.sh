@@ -46,22 +46,20 @@ waiting_script() { # arguments of await_users
 
 # Without a quorum, sp.toml still names the nodes.
 list_for_shutdown() {
-  local node listed at
+  local node called at
   if sp-setup-plan order --timeout 10s >/dev/null; then
     list_computers
     return
   fi
   say "warning: the cluster does not answer, so hosts that are no nodes stay on"
   hosts_unknown=1
-  while read -r node listed at; do
-    nodes+=("$node") name[node]=$listed address[node]=$at
+  while read -r node called at; do
+    nodes+=("$node") name[node]=$called address[node]=$at
     find_host_key "$node"
     ! is_local "$at" || own=$node
-  done < <(sp-status --show-config | awk -F'"' '
-    /^\[node\.[0-9]+\]/ { node = $0; gsub(/[^0-9]/, "", node) }
-    /^name = / { name = $2 } /^address = / { print node, name, $2 }')
+  done < <(listed node)
   [ -n "$own" ] || fail 2 "this host is no node: run it on one"
-  id=$(setting id)
+  id=$(listed id)
 }
 
 # Runs on each computer.
