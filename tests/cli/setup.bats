@@ -1,4 +1,4 @@
-# The shell of sp-setup, without a cluster. tests/system/life_test.sh runs its jobs.
+# The shell of sp-setup, without a cluster. tests/system/setup_test.sh runs its jobs.
 load helper
 
 setup() { cd "$BATS_TEST_TMPDIR" || return; }
@@ -17,6 +17,12 @@ parts=$SP_SOURCE/lib/tools/setup
 2|--add 127.0.0.1 --hardened|no option of the job
 2|--add 127.0.0.1 --fault-set a 127.0.0.2 --fault-set b|before its servers
 2|--add 127.0.0.1 --fault-set a"b|no name of a fault set
+2|--add 127.0.0.1 --room a 127.0.0.2 --room b|each --room before its servers
+2|--add --room a/b 127.0.0.1|no name of a room
+2|--add --witness 127.0.0.1,/dev/a|a witness has no drives
+2|--add --witness 127.0.0.1 --witness 127.0.0.2|one witness
+2|--add --witness tower|'tower' is no server
+2|--add-host 127.0.0.1 --witness 127.0.0.2|no option of the job
 2|--add-host 127.0.0.1,/dev/a|one IP address
 2|--upgrade there|must end in .deb or .rpm
 3|--upgrade none.deb|missing or empty

@@ -7,7 +7,7 @@
 #   systemctl  checks that sp ships the units, and starts or restarts the processes of the node
 #   sp-setup   checks its options with the real program. local-cluster.sh creates the cluster (the real one: install_test.sh),
 #              and the real steps harden it. With --encrypt, the disks of that cluster are converted.
-#              For --add, --replace-disk and --upgrade, the real sp-setup-plan decides. life_test.sh and renewal_test.sh run all jobs
+#              For --add, --replace-disk and --upgrade, the real sp-setup-plan decides. setup_test.sh runs the real jobs
 #   systemd-run  runs the command
 #   sp-watch   checks its verb and options with the real program (the real one: watch_test.sh)
 #   sp-attach  serves a socket. mkfs.ext4 writes a real file system through it, and mount checks that file system

@@ -139,7 +139,8 @@ retry() { # seconds, command...
 list_computers() { # options of 'sp-setup-plan order'
   local list kind number rest
   [ -e /etc/sp/sp.toml ] ||
-    fail 3 "this host has no /etc/sp/sp.toml: run it on a node of the cluster"
+    fail 3 "this host has no /etc/sp/sp.toml: run it on a node of the cluster." \
+      "If no node is left, see STATE-LOST in sp-recovery(7)"
   list=$(sp-setup-plan order "$@")
   nodes=() hosts=()
   while read -r kind number rest; do

@@ -4,6 +4,8 @@
 maintenance_text() { echo "sp-setup --${job/restart/upgrade} on $(uname -n)"; }
 is_in_own_maintenance() { cell_is "$(maintenance_text)" "$1" 8 sp-node list; }
 check_may_stop() { # node
+  [ "$(listed disk | cut -d' ' -f1 | sort -u)" != "$1" ] ||
+    say "warning: ${name[$1]} is the only server, so all I/O pauses while it restarts"
   [ -n "$allow_pause" ] || retry 10 sp-node check-stop "$1" ||
     fail 4 "$said"$'\n'"${name[$1]} must restart; nothing was changed." \
       "With too few nodes or copies, --allow-pause lets the volumes wait meanwhile"

@@ -43,7 +43,7 @@ struct ThreeNodes {
     }
   }
   Result<Layout> add(const std::string& facts, const std::vector<std::string>& groups = {}) const {
-    return plan_growth(file, *parse_facts(facts), view, groups);
+    return plan_addition(file, *parse_facts(facts), view, groups);
   }
   void remove(NodeId id) { view.nodes[std::to_string(id)] = {id, "", "", "removed", "", false, 0}; }
   ConfigText file = created(nodes_with(1, 3, flash_drive))->file;
@@ -57,7 +57,7 @@ TEST_CASE("every new cluster has the group all and the template default") {
   CHECK(says(created(nodes_with(1, 2, flash_drive + hard_disk)),
              "group all 101 102 201 202\ngroup hdd 102 202\ngroup ssd 101 201\n"
              "template ssd ssd 2\ntemplate hdd hdd 2\ntemplate default ssd 2\n"));
-  CHECK(says(created(nodes_with(1, 3, hard_disk) + flash_drive), "template default hdd 3\nremark"));
+  CHECK(says(created(nodes_with(1, 3, hard_disk) + flash_drive), "template default hdd 3\nmin-copies 2\nremark"));
   CHECK(says(created(nodes_with(1, 2, hard_disk) + nodes_with(3, 3, flash_drive)),
              "template default all 3"));
 }
@@ -75,7 +75,7 @@ TEST_CASE("NVMe drives get their own servers while there are cores, and a repeti
 TEST_CASE("a cluster that release 0.2.0 began keeps its one server and its one group") {
   const ConfigText old = file_with("[node.1.server.1]\ndisks = ['/b', '/a']\n");
   const auto again = created(nodes_with(1, 1, "drive /b /b 1 hdd\n" + flash_drive, "64"), old);
-  CHECK(says(again, "drive 1 1 4711 102 /a /a\ngroup all 101 102\ntemplate default all 1\n"));
+  CHECK(says(again, "drive 1 1 4711 102 /a /a\ngroup all 101 102\ntemplate default all 2\n"));
   CHECK(again->file.text() == old.text());
 }
 
