@@ -83,7 +83,8 @@ Result<std::vector<DiskId>> disks_named(const Values& v) {
   return std::vector(disks.begin(), disks.end());
 }
 
-Status print_change(cli::Remote& remote, const setup::ClusterView& view, Result<setup::Layout> layout, const Values& v) {
+Status print_change(cli::Remote& remote, const setup::ClusterView& view,
+                    Result<setup::Layout> layout, const Values& v) {
   if (layout.ok()) SP_CHECK(setup::check_disks_may_leave(remote, view, *layout));
   return print_layout(layout, v);
 }
@@ -124,7 +125,8 @@ Status print_retirement(cli::Remote& remote, const Values& v) {
   SP_TRY(const auto file, read_config(remote));
   SP_TRY(const auto view, setup::view_cluster(remote));
   SP_TRY(const auto use, setup::view_use(remote));
-  return print_change(remote, view, setup::plan_retirement(file, view, use, v.words, v.are_dead), v);
+  return print_change(remote, view, setup::plan_retirement(file, view, use, v.words, v.are_dead),
+                      v);
 }
 
 Status print_servers(cli::Remote& remote, const Values& v) {

@@ -13,7 +13,7 @@ has_copies() { [ "$(ask 'sp-template show default' '.replication, .minCopies')" 
 is_healthy() { must "$admin" 'sp-status --wait healthy --timeout 2m && sp-status'; }
 
 # The nodes of the copies of each disk set of the volume, without repetitions: "1,2" or "1,2 1,3".
-places() { ask 'sp-volume chains db' '[.[].disks | map(. / 100 | floor) | sort | join(",")] | unique[]'; }
+places() { ask 'sp-volume info db' '[.[].disks | map(. / 100 | floor) | sort | join(",")] | unique[]'; }
 await_places() {
   wait_for "[ \"\$(places)\" = '$1' ]"
   is_healthy

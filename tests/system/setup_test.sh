@@ -12,7 +12,7 @@ step "one server"
 must 1 'sp-setup lab 10.99.0.1,/dev/sdb,/dev/sdc'
 has_copies 2 1 || fail "one server keeps other copies"
 store_data
-same "$(ask 'sp-volume chains db' '[.[].disks | sort | join(",")] | unique[]')" 101,102
+same "$(ask 'sp-volume info db' '[.[].disks | sort | join(",")] | unique[]')" 101,102
 
 step "a second server, and a witness"
 must 1 'sp-setup --add 10.99.0.2,/dev/sdb --witness 10.99.0.9'

@@ -99,9 +99,10 @@ Status Addition::manage_in_both_rooms() {
 
 void Addition::advise_on_votes() {
   if (!rooms_in(config()).empty()) return;
-  const auto count = static_cast<size_t>(std::ranges::count_if(config().nodes, [&](const auto& one) {
-    return view.node(one.first) == nullptr || view.node(one.first)->status != "removed";
-  }));
+  const auto count =
+      static_cast<size_t>(std::ranges::count_if(config().nodes, [&](const auto& one) {
+        return view.node(one.first) == nullptr || view.node(one.first)->status != "removed";
+      }));
   const NodeId witness = layout.file.witness();
   if (witness != 0 && nodes_of(sites_of(layout, view)).size() >= voters_for_a_loss)
     layout.advice.push_back(
@@ -117,13 +118,15 @@ void Addition::advise_on_votes() {
 void Addition::advise_on_copies() {
   const std::vector<Site> sites = sites_of(layout, view);
   std::vector<Site> others = sites;
-  std::erase_if(others, [&](const Site& site) { return std::ranges::count(layout.nodes, site.node) != 0; });
+  std::erase_if(others,
+                [&](const Site& site) { return std::ranges::count(layout.nodes, site.node) != 0; });
   for (const ClusterView::Template& row : view.templates) {
     const size_t copies = copies_apart(config(), sites, row.group);
-    const bool is_plain = !row.erasure && row.head_group == row.group && row.tail_group == row.group;
+    const bool is_plain =
+        !row.erasure && row.head_group == row.group && row.tail_group == row.group;
     if (is_plain && copies > row.copies && copies_apart(config(), others, row.group) <= row.copies)
-      layout.advice.push_back(fmt::format("to keep {0} copies, run: sp-template update {1} --copies {0}",
-                                          copies, row.name));
+      layout.advice.push_back(fmt::format(
+          "to keep {0} copies, run: sp-template update {1} --copies {0}", copies, row.name));
   }
 }
 

@@ -30,8 +30,8 @@ Result<Layout> plan_retirement(ConfigText file, const ClusterView& view, const C
 // Asks the cluster. Code::refused if the leaving disks have the only copy of some data, or if
 // neither the other disks nor the new drives can take their data. This function alone does I/O.
 Status check_disks_may_leave(cli::Remote& remote, const ClusterView& view, const Layout& layout);
-// Code::refused if the node of the new drives could not keep all its data without the leaving disks.
-// A drive of unknown capacity passes: it is formatted, so an earlier run has judged it.
+// Code::refused if the node of the new drives could not keep all its data without the leaving
+// disks. A drive of unknown capacity passes: it is formatted, so an earlier run has judged it.
 Status check_new_drives_suffice(const ClusterView& view, const Layout& layout);
 
 // A line for each attachment that needs the servers before the cluster is shut down.

@@ -164,8 +164,8 @@ Status check_can_be_managed(const api::Value& status) {
 Result<ClusterView> view_cluster(cli::Remote& remote) {
   api::Value::Object answers;
   // The status comes after the services, so it knows each restart that they show.
-  for (const char* call :
-       {"SpNodesList", "DisksList", "PlacementGroupsList", "VolumeTemplatesList", "ServicesList", "SpStatus"}) {
+  for (const char* call : {"SpNodesList", "DisksList", "PlacementGroupsList", "VolumeTemplatesList",
+                           "ServicesList", "SpStatus"}) {
     SP_TRY(api::Value answer, remote.get(call));
     answers.emplace_back(call, std::move(answer));
   }

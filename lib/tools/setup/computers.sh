@@ -117,6 +117,7 @@ cell_is() { # regular expression, arguments of `cell`: a missing answer does not
 }
 
 listed() { sp-setup-plan listed | sed -n "s/^$1 //p"; } # the first words of its lines
+
 has_level() { # feature level: a missing answer does not count as "no"
   local levels
   levels=$(sp-setup-plan level) || exit

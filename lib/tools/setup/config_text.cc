@@ -16,7 +16,9 @@ std::string quoted_list(const std::vector<std::string>& texts) {
   return fmt::format("\"{}\"", fmt::join(texts, "\", \""));
 }
 
-std::string witness_note(NodeId node) { return fmt::format("the role of node {} is witness", node); }
+std::string witness_note(NodeId node) {
+  return fmt::format("the role of node {} is witness", node);
+}
 
 }  // namespace
 

@@ -85,11 +85,13 @@ Status check_place(const ConfigText& file, const Computer& computer, NodeId id) 
   if (computer.is_witness && (!listed.servers.empty() || !listed.room.empty()))
     return invalid("has disks or a room, so it cannot be the witness. Name a third computer");
   if (id != 0 && id == witness && (!computer.drives.empty() || !computer.room.empty()))
-    return invalid("is the witness, which has no drives and no room. Remove it, and add it again");
+    return invalid("is the witness, which only votes. Remove it, and add it again as a server");
   if (!listed.room.empty() && !computer.room.empty() && listed.room != computer.room)
-    return invalid(fmt::format("is in room {}. To move it, remove it and add it again", listed.room));
+    return invalid(
+        fmt::format("is in room {}. To move it, remove it and add it again", listed.room));
   const std::set<std::string> rooms = rooms_in(file.config());
-  const bool needs_room = !computer.room.empty() || (!computer.drives.empty() && listed.servers.empty());
+  const bool needs_room =
+      !computer.room.empty() || (!computer.drives.empty() && listed.servers.empty());
   if (rooms.size() < 2 || !needs_room || rooms.contains(computer.room) || !listed.room.empty())
     return {};
   return invalid(fmt::format("must be in one of the two rooms. Write --room {} before it",
@@ -108,8 +110,8 @@ Result<NodeId> add_new_node(Layout& layout, const ClusterView& view, const Compu
       return Error(Code::invalid,
                    "the cluster has fault sets. Name that of " + node.name + " with --fault-set");
     // With racks, only the administrator can tell whether more votes in one of them do harm.
-    node.voting = candidates > 0 &&
-        node.fault_set.empty() && census.voters < voters_wanted(census.voters + candidates);
+    node.voting = candidates > 0 && node.fault_set.empty() &&
+                  census.voters < voters_wanted(census.voters + candidates);
     // The operator's certificate is not on the new node.
     node.mgmt = node.room.empty() && census.mgmt < mgmt_nodes_max && config.cert_file.empty();
   }

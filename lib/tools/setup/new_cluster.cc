@@ -18,7 +18,8 @@ void give_duties_beside_witness(std::vector<cli::NodeConfig>& nodes,
   std::vector<cli::NodeConfig> servers;
   for (const cli::NodeConfig& node : nodes)
     if (!computers[node.id - 1].drives.empty()) servers.push_back(node);
-  for (const NodeId id : two_of_each_room(servers)) nodes[id - 1].voting = nodes[id - 1].mgmt = true;
+  for (const NodeId id : two_of_each_room(servers))
+    nodes[id - 1].voting = nodes[id - 1].mgmt = true;
 }
 
 // Votes and management go to the fault sets in turn, so that one rack does not hold the quorum.

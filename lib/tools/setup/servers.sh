@@ -18,7 +18,8 @@ value_before() { # option, the array of its values by the index of the next word
   fi
   for index in "${!from[@]}"; do [ "$index" -gt "$3" ] || value=${from[index]}; done
   [[ -z $value || $value =~ $plain ]] ||
-    fail 2 "'$value' is no name of a $(tr - ' ' <<<"${1#--}"): use letters, digits, '_', '-' and '.'"
+    fail 2 "'$value' is no name of a $(tr - ' ' <<<"${1#--}"):" \
+      "use letters, digits, '_', '-' and '.'"
   echo "$value"
 }
 

@@ -57,7 +57,8 @@ TEST_CASE("every new cluster has the group all and the template default") {
   CHECK(says(created(nodes_with(1, 2, flash_drive + hard_disk)),
              "group all 101 102 201 202\ngroup hdd 102 202\ngroup ssd 101 201\n"
              "template ssd ssd 2\ntemplate hdd hdd 2\ntemplate default ssd 2\n"));
-  CHECK(says(created(nodes_with(1, 3, hard_disk) + flash_drive), "template default hdd 3\nmin-copies 2\nremark"));
+  CHECK(says(created(nodes_with(1, 3, hard_disk) + flash_drive),
+             "template default hdd 3\nmin-copies 2\nremark"));
   CHECK(says(created(nodes_with(1, 2, hard_disk) + nodes_with(3, 3, flash_drive)),
              "template default all 3"));
 }

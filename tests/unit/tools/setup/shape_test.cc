@@ -63,7 +63,8 @@ struct Grown {
     use.keys.clear();
     for (const auto& [id, node] : file.config().nodes) {
       const std::string key = std::to_string(id);
-      view.nodes[key] = {id, node.name, node.address + ":4700", "up", "", node.voting, 0, node.room};
+      view.nodes[key] = {id, node.name, node.address + ":4700", "up", "", node.voting,
+                         0,  node.room};
       use.keys.push_back({id, "voter,server,mgmt,target,client", "enrolled"});
       if (node.mgmt) view.services.mgmt[key] = {id, "running", 0, {}};
     }
@@ -89,9 +90,10 @@ doctest::String plan_of(const std::string& facts) { return Grown().create(facts)
 doctest::String text_of(const std::string& text) { return text.c_str(); }
 
 TEST_CASE("one server keeps two copies if it has two drives, whatever their partitions") {
-  CHECK(plan_of(server_in(1) + "drive /b /b 1 ssd\n")  == Contains("default all 2\nmin-copies 1\n"));
+  CHECK(plan_of(server_in(1) + "drive /b /b 1 ssd\n") == Contains("default all 2\nmin-copies 1\n"));
   CHECK(plan_of(server_in(1) + "drive /b /b 1 ssd\n") != Contains("warning"));
-  for (const char* drives : {"drive /a /a 2 ssd\n", "drive /a1 /a1 1 ssd a\ndrive /a2 /a2 1 ssd a\n"})
+  for (const char* drives :
+       {"drive /a /a 2 ssd\n", "drive /a1 /a1 1 ssd a\ndrive /a2 /a2 1 ssd a\n"})
     CHECK(plan_of(diskless(1) + drives) ==
           Contains("default all 1\nmin-copies 1\nremark warning: a single drive"));
   const std::string hard_disks = "drive /a /a 1 hdd\ndrive /b /b 1 hdd\njournal /j\n";
@@ -119,7 +121,7 @@ TEST_CASE("a shape that would not do what it promises is refused") {
            {two_servers + witness_at(3) + witness_at(4), "one witness"},
            {diskless(5) + two_servers + witness_at(4), "server with drives first"},
            {two_rooms, "need a witness"},
-           {two_rooms + server_in(5) + witness_at(6), "n5 has disks, but no room"},
+           {two_rooms + server_in(5) + witness_at(6), "n5 has disks, so it needs"},
            {two_rooms + server_in(5, "north") + witness_at(6), "east, north, west"},
            {server_in(1, "east") + west, "room east keeps two copies"},
            {server_in(1, "east", "a") + server_in(2, "east", "a") + west, "room east keeps"},
@@ -211,8 +213,11 @@ TEST_CASE_FIXTURE(Grown, "a new drive must keep the data of its node below the p
 
 TEST_CASE_FIXTURE(Grown, "the listing has what sp.toml says, in any spelling") {
   create(diskless(1) + "drive /dev/sdb /dev/disk/by-id/x 2 ssd\n");
-  file = *ConfigText::parse(file.text() + "[host]\nstate_dir = '/s p'\n[ node . 2 ]\nname = 'b'\n"
-                            "address = '::1'\nroom = 'r'\nserver.1.disks = [\n'/c', # '/d'\n]\n", "f");
+  file =
+      *ConfigText::parse(file.text() +
+                             "[host]\nstate_dir = '/s p'\n[ node . 2 ]\nname = 'b'\n"
+                             "address = '::1'\nroom = 'r'\nserver.1.disks = [\n'/c', # '/d'\n]\n",
+                         "f");
   CHECK(listing_text(file) ==
         "id 00000000000000aa\nkey_file /etc/sp/key\ntoken_file /etc/sp/token\nhost_state_dir /s p\n"
         "node 1 n1 10.0.0.1\nmanage 1 yes\ndisk 1 /dev/disk/by-id/x-part1\n"
