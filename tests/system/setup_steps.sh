@@ -20,7 +20,7 @@ await_places() {
 }
 
 store_data() {
-  must "$admin" 'head -c 16M /dev/urandom >image && sp-volume import db image --template default && sp-snap create db@first'
+  must "$admin" 'head -c 28M /dev/urandom >image && sp-volume import db image --template default && sp-snap create db@first'
 }
 check_data() { must "$admin" 'sp-volume export db - | cmp - image && sp-volume export db@first - | cmp - image'; }
 

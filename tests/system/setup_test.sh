@@ -5,8 +5,9 @@
 set -euo pipefail
 # shellcheck source=tests/system/setup_steps.sh
 . "$(dirname "$0")/setup_steps.sh"
+drive_size=128M
 new_computers 1 2 3 4 5 9
-add_drive 1 sdc
+for drive in sdb sdc; do add_drive 1 $drive 64M; done
 
 step "one server"
 must 1 'sp-setup lab 10.99.0.1,/dev/sdb,/dev/sdc'

@@ -157,5 +157,10 @@ job_create() {
     sp-encrypt start --all >&2
     say "keep $recovery_key outside the cluster, and delete it from this host"
   fi
-  sp-status --wait healthy --timeout 2m --format "$format"
+  # Drives or servers of unequal size cause a warning that no waiting ends.
+  if [[ $(sp-status --json) == *'"code":"PLACEMENT"'* ]]; then
+    print_status
+  else
+    sp-status --wait healthy --timeout 2m --format "$format"
+  fi
 }
