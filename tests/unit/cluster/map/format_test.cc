@@ -156,6 +156,7 @@ constexpr PinnedCommand pinned_commands[] = {
     {"NoteRemoteExports", 206, 9, 86, 0x829213f45b44eaed},
     {"NoteReach", 103, 12, 17, 0x8c12172957e82146},
     {"NoteOutage", 210, 12, 6, 0x0b51ffec80e02847},
+    {"SetHostRoom", 174, 12, 9, 0x0000000000000000},
 };
 
 struct PinnedMap {
@@ -272,6 +273,14 @@ TEST_CASE("the fields of level 12 keep their bytes") {
   CHECK_EQ(decoded->cluster.outages, 2);
   CHECK_EQ(decoded->services.begin()->second.unreachable, "a");
   CHECK_EQ(decoded->tokens.begin()->second.computer, 3);
+}
+
+TEST_CASE("a template that is getting copies needs level 12, and keeps its bytes") {
+  const ChangeTemplate change{{.name = "t"}, {.name = "t", .min_copies = 1, .min_copies_next = 2}};
+  CHECK_EQ(feature_level_of(change), 12);
+  const auto bytes = encode(Command(change));
+  CHECK_EQ(crc64(bytes), 0x0);
+  CHECK(decode(bytes)->get_if<ChangeTemplate>()->row == change.row);
 }
 
 TEST_CASE("a loss of coded data keeps its bytes") {
