@@ -85,7 +85,7 @@ test_two() {
   refused 2 'second witness' 'sp-setup --add --witness 10.99.0.8'
   switch_off 9
   wait_for "[ \"\$(ask 'sp-node list' '.[\"3\"].status')\" = down ]"
-  with_kills 'sp-setup --remove iota --dead --yes'
+  must 1 'sp-setup --remove iota --dead --yes'
   voters_are alpha
   with_kills 'sp-setup --add 10.99.0.3,/dev/sdb'
   voters_are 'alpha beta gamma'

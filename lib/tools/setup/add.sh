@@ -163,7 +163,7 @@ gets_manager() {
 }
 
 job_add() {
-  local node was_sealed=''
+  local node was_sealed='' outcome='done'
   [[ ${#words[@]} -gt 0 || -n $witness ]] ||
     fail 2 "name the servers and their new drives, as in: sp-setup --add 10.0.0.4,/dev/sdb"
   parse_servers 0
@@ -192,5 +192,6 @@ job_add() {
   [ -z "$was_sealed" ] || retry 30 is_closed secrets || true
   refresh_host_lists
   for node in "${planned_nodes[@]}"; do warn_of_missing_timers "$node"; done
-  end_job "done. Data moves to new disks in the background"
+  [ -z "$(planned drive)" ] || outcome+='. Data moves to new disks in the background'
+  end_job "$outcome"
 }

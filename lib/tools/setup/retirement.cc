@@ -179,10 +179,11 @@ Status Retirement::pass_votes() {
     layout.steps.push_back(fmt::format("vote {}", next));
     voters.insert(next);
   }
+  if (leaving.contains(layout.file.witness())) return do_without_witness(voters);
   if (voters.size() < 3 && before >= 3)
     layout.remarks.emplace_back(
         "fewer than three nodes will vote, so the loss of one can stop the cluster");
-  return leaving.contains(layout.file.witness()) ? do_without_witness(voters) : Status();
+  return {};
 }
 
 // With two votes, the loss of either server would stop the other.

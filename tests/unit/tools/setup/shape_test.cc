@@ -149,7 +149,7 @@ TEST_CASE_FIXTURE(Grown, "a cluster grows from one server to three, and is told 
 TEST_CASE_FIXTURE(Grown, "the second server votes only beside a witness or a third server") {
   CHECK(text_of(create(two_servers)) == Contains("all I/O depends on n1"));
   CHECK(text_of(add(witness_at(9))) == Contains("\nvote 2\n"));
-  CHECK(text_of(retire("n9")) == Contains("unvote 2\nremark fewer than three"));
+  CHECK(text_of(retire("n9")) == Contains("unvote 2\nremark warning: without a witness"));
   CHECK(voters() == "1");
   CHECK(text_of(add(server_in(3))) == Contains("\nvote 2\n"));
   CHECK(voters() == "124");
