@@ -116,7 +116,8 @@ cell_is() { # regular expression, arguments of `cell`: a missing answer does not
   [[ $value =~ ^($1)$ ]]
 }
 
-setting() { sp-status --show-config | sed -n "s/^$1 = \"\(.*\)\"\$/\1/p"; }
+listed() { sp-setup-plan listed | sed -n "s/^$1 //p"; } # the first words of its lines
+
 has_level() { # feature level: a missing answer does not count as "no"
   local levels
   levels=$(sp-setup-plan level) || exit
@@ -139,7 +140,8 @@ retry() { # seconds, command...
 list_computers() { # options of 'sp-setup-plan order'
   local list kind number rest
   [ -e /etc/sp/sp.toml ] ||
-    fail 3 "this host has no /etc/sp/sp.toml: run it on a node of the cluster"
+    fail 3 "this host has no /etc/sp/sp.toml: run it on a node of the cluster." \
+      "If no node is left, see STATE-LOST in sp-recovery(7)"
   list=$(sp-setup-plan order "$@")
   nodes=() hosts=()
   while read -r kind number rest; do
@@ -153,7 +155,7 @@ list_computers() { # options of 'sp-setup-plan order'
     if [ "$kind" = node ] && is_local "${address[number]}"; then own=$number; fi
   done <<<"$list"
   [ -n "$own" ] || fail 2 "this host is no node: run it on ${name[nodes[0]]}"
-  id=$(setting id)
+  id=$(listed id)
 }
 
 role_of() { # computer
