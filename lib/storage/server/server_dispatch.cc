@@ -8,6 +8,7 @@
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 #include "storage/serve/copies.h"
+#include "storage/serve/log_report.h"
 #include "storage/serve/patches.h"
 #include "storage/serve/repair.h"
 #include "storage/serve/splits.h"
@@ -120,6 +121,17 @@ void ServerImpl::answer_statistics(const Links::Peer& from, uint64_t request) {
   answer(from.link, request, MessageType::statistics_reply, reply);
 }
 
+void ServerImpl::answer_logs(const Links::Peer& from, const wire::Message& message) {
+  const auto body = wire::decode<wire::AskLogs>(message.body);
+  if (!body || (body->volume != 0 &&
+                context_.map().service_of(body->attachment.client) != from.identity.service))
+    return context_.links.close(from.link);
+  report_logs(context_, *body,
+              [this, link = from.link, request = message.request](const wire::LogsReply& reply) {
+                answer(link, request, MessageType::logs_reply, reply);
+              });
+}
+
 void ServerImpl::answer_usage(const Links::Peer& from, const wire::Message& message) {
   const auto body = wire::decode<wire::AskUsage>(message.body);
   if (!body) return context_.links.close(from.link);
@@ -163,6 +175,7 @@ void ServerImpl::handle_client(const Links::Peer& from, wire::Message message) {
   if (is_digest) return answer_digest(from, message);
   if (message.type == MessageType::check_column) return answer_check(from, message);
   if (message.type == MessageType::ask_statistics) return answer_statistics(from, message.request);
+  if (message.type == MessageType::ask_logs) return answer_logs(from, message);
   if (message.type == MessageType::ask_absent) return answer_absent(from, message);
   if (message.type == MessageType::open_grant) return open_grant(from, message);
   ClientRequest request;

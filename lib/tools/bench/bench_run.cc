@@ -96,20 +96,23 @@ class Run {
 
 }  // namespace
 
-Result<std::shared_ptr<void>> start_run(cli::Daemon& daemon, const cli::Config& config,
-                                        const cli::NodeConfig& node, const RunOptions& options,
-                                        const cli::OutputOptions& output) {
+Result<client::StandaloneOptions> attachment_options(const cli::Config& config,
+                                                     const cli::NodeConfig& node,
+                                                     const RunOptions& options) {
   SP_TRY(client::StandaloneOptions standalone, cli::standalone_options(config, node));
   standalone.volume = options.volume;
   standalone.device = "sp-bench";
   if (options.direct_writes) standalone.shortcuts.direct_writes = *options.direct_writes;
   standalone.force = options.force;
   standalone.timeout = options.timeout;
-  const bool reads_only = options.load.reads_percent == 100;
   standalone.writer = client::Writer::host;  // it measures what hosts get
-  standalone.rights = reads_only ? map::Rights::read_only : map::Rights::read_write;
-  return std::shared_ptr<void>(
-      std::make_shared<Run>(daemon, std::move(standalone), options.load, output));
+  return standalone;
+}
+
+Result<std::shared_ptr<void>> start_run(cli::Daemon& daemon, client::StandaloneOptions volume,
+                                        const LoadOptions& load, const cli::OutputOptions& output) {
+  volume.rights = load.reads_percent == 100 ? map::Rights::read_only : map::Rights::read_write;
+  return std::shared_ptr<void>(std::make_shared<Run>(daemon, std::move(volume), load, output));
 }
 
 }  // namespace sp::bench

@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 
+#include "access/client/standalone.h"
 #include "tools/bench/load.h"
 #include "tools/cli/daemon.h"
 #include "tools/cli/output.h"
@@ -17,9 +18,13 @@ struct RunOptions {
   std::chrono::milliseconds timeout{30000};   // of attaching
 };
 
+// How sp-bench attaches the volume. Each job adds the rights that it needs.
+Result<client::StandaloneOptions> attachment_options(const cli::Config& config,
+                                                     const cli::NodeConfig& node,
+                                                     const RunOptions& options);
+
 // Ends the daemon when done, with an error when any operation failed.
-Result<std::shared_ptr<void>> start_run(cli::Daemon& daemon, const cli::Config& config,
-                                        const cli::NodeConfig& node, const RunOptions& options,
-                                        const cli::OutputOptions& output);
+Result<std::shared_ptr<void>> start_run(cli::Daemon& daemon, client::StandaloneOptions volume,
+                                        const LoadOptions& load, const cli::OutputOptions& output);
 
 }  // namespace sp::bench

@@ -67,6 +67,25 @@ cli::Table process_table(const Measured& m) {
   return table;
 }
 
+// What each disk has done between the two questions, unless it was opened again meanwhile.
+std::map<DiskId, wire::DiskLog> rounds_between(const Measured& m) {
+  std::map<uint64_t, std::map<DiskId, wire::DiskLog>> before;
+  std::map<DiskId, wire::DiskLog> between;
+  for (const auto& server : m.servers_before) {
+    for (const wire::DiskLog& log : server.logs) before[log.opening][log.disk] = log;
+  }
+  for (const auto& server : m.servers_after) {
+    for (const wire::DiskLog& log : server.logs) {
+      const wire::DiskLog& earlier = before[log.opening][log.disk];
+      if (earlier.disk == 0) continue;
+      between[log.disk] = {.rounds = log.rounds - earlier.rounds,
+                           .round_ns = log.round_ns - earlier.round_ns,
+                           .round_bytes = log.round_bytes - earlier.round_bytes};
+    }
+  }
+  return between;
+}
+
 cli::Table disk_table(const Measured& m) {
   cli::Table table({{"disk", "DISK"},
                     {"server", "SERVER"},
@@ -76,7 +95,10 @@ cli::Table disk_table(const Measured& m) {
                     {"bytes_written", "WRITTEN"},
                     {"bytes_read", "READ"},
                     {"used_percent", "USED %"},
-                    {"memory_bytes", "INDEX"}});
+                    {"memory_bytes", "INDEX"},
+                    {"durable_us", "DURABLE us"},
+                    {"durable_mib_per_second", "DURABLE MIB/S"}});
+  std::map<DiskId, wire::DiskLog> rounds = rounds_between(m);
   const auto operations = static_cast<double>(std::max<uint64_t>(m.load.operations(), 1));
   std::map<DiskId, wire::DiskStatistics> before;
   for (const auto& server : m.servers_before) {
@@ -88,6 +110,8 @@ cli::Table disk_table(const Measured& m) {
       const auto per_operation = [&](uint64_t now, uint64_t then) {
         return static_cast<double>(now - then) / operations;
       };
+      const wire::DiskLog& done = rounds[disk.disk];
+      const double busy_us = static_cast<double>(done.round_ns) / 1e3;
       table.add({uint64_t{disk.disk}, server_name(server.server),
                  per_operation(disk.device_writes, earlier.device_writes),
                  per_operation(disk.device_reads, earlier.device_reads),
@@ -96,7 +120,9 @@ cli::Table disk_table(const Measured& m) {
                  cli::Bytes64{disk.device_bytes_read - earlier.device_bytes_read},
                  100.0 * static_cast<double>(disk.blocks_used) /
                      static_cast<double>(std::max<uint64_t>(disk.blocks_total, 1)),
-                 cli::Bytes64{disk.memory_bytes}});
+                 cli::Bytes64{disk.memory_bytes},
+                 busy_us / static_cast<double>(std::max<uint64_t>(done.rounds, 1)),
+                 static_cast<double>(done.round_bytes) / 1.048576 / std::max(busy_us, 1.0)});
     }
   }
   return table;
