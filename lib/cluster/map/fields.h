@@ -84,6 +84,7 @@ void fields(V& v, R& row) {
   v("up", row.up);
   v("address", row.address);
   v.since(9, "other_addresses", row.other_addresses);
+  v.since(12, "room", row.room);
 }
 
 template <class V, SameRow<Service> R>
@@ -129,6 +130,7 @@ void fields(V& v, R& row) {
   v("size_bytes", row.size_bytes);
   fields(v, row.limits);
   v("allocation_group", row.group);
+  v.since(12, "min_copies_next", row.min_copies_next);
 }
 
 template <class V, SameRow<AllocationGroup> R>

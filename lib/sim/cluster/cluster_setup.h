@@ -21,6 +21,10 @@ enum class LoadChoice : uint8_t { stamps, journal, database, mixed };
 struct ClusterSetup {
   uint32_t storage_nodes = 3;
   bool witness = false;
+  // Odd nodes are in the room "east", even ones in "west", and the witness in neither.
+  bool rooms = false;
+  bool names_rooms = true;  // with `rooms`: sp.toml has them from the start
+  io::Duration room_round_trip{}, witness_round_trip{};
   uint32_t management = 1;  // services, on the first nodes
   uint32_t client_nodes = 2;
   bool clients_on_storage = false;  // there are no client nodes: the first so many storage nodes
@@ -35,6 +39,7 @@ struct ClusterSetup {
   uint32_t disks_per_server = 1;
   uint32_t sets = 8;
   uint8_t copies = 3, min_copies = 2;
+  bool changes_copies = false;  // an administrator is going to change their number
   uint32_t coding = 0;  // the k that an administrator is going to ask for; 0: nobody is
   bool formats_encrypted = false;
   // With these, servers also convert and report their disks. Null: they only open them.
