@@ -32,8 +32,10 @@ Status check_recording(const Values& v) {
     return Error(Code::invalid,
                  "--record and --check exclude --vhost, --pattern, --jobs, --reads, --from, "
                  "--range, --ramp and --no-verify");
-  if (!v.check.empty() && (v.block || v.depth || v.operations || v.time != not_given || v.run.force))
-    return Error(Code::invalid, "--check excludes --block, --depth, --operations, --time and --force");
+  if (!v.check.empty() &&
+      (v.block || v.depth || v.operations || v.time != not_given || v.run.force))
+    return Error(Code::invalid,
+                 "--check excludes --block, --depth, --operations, --time and --force");
   if (v.run.force && !v.yes)
     return Error(Code::invalid, "--record with --force destroys a volume in use: give --yes too");
   return {};
@@ -73,9 +75,10 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, client::StandaloneOptio
   const bench::LoadOptions& load = v.run.load;
   if (!v.check.empty()) return bench::start_check(daemon, std::move(volume), v.check, output);
   if (v.record.empty()) return bench::start_run(daemon, std::move(volume), load, output);
-  return bench::start_record(daemon, std::move(volume), v.record,
-                             {load.block_bytes, load.depth, load.operations_max,
-                              v.time == not_given ? io::Timeout() : load.time, v.run.timeout, v.yes});
+  return bench::start_record(
+      daemon, std::move(volume), v.record,
+      {load.block_bytes, load.depth, load.operations_max,
+       v.time == not_given ? io::Timeout() : load.time, v.run.timeout, v.yes});
 }
 
 }  // namespace
@@ -132,9 +135,8 @@ int main(int argc, char** argv) {
     if (!node.ok()) return cli::fail("sp-bench", node.error());
     const auto volume = bench::attachment_options(*config, *node, v.run);
     if (!volume.ok()) return cli::fail("sp-bench", volume.error());
-    return cli::run_daemon("sp-bench", service.on_node(cluster), [&](cli::Daemon& daemon) {
-      return start(daemon, *volume, v, output);
-    });
+    return cli::run_daemon("sp-bench", service.on_node(cluster),
+                           [&](cli::Daemon& daemon) { return start(daemon, *volume, v, output); });
   });
   return options.execute(argc, argv);
 }

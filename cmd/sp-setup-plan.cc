@@ -3,6 +3,7 @@
 //   sp-setup-plan token FILE | users | managers | node-of DISK... | replace FACTS OUTPUT DISK... |
 //                 remove-disks OUTPUT DISK... | rejoin FACTS OUTPUT | retire OUTPUT NAME... |
 //                 servers OUTPUT NODE COUNT | active
+//   sp-setup-plan prove PART [FOLDER]
 // Exit codes: sp(7).
 #include <fmt/format.h>
 
@@ -16,6 +17,7 @@
 #include "tools/cli/text_file.h"
 #include "tools/cli/token_file.h"
 #include "tools/setup/change.h"
+#include "tools/setup/proof_linux.h"
 #include "tools/setup/rolling.h"
 
 using namespace sp;
@@ -180,6 +182,10 @@ Status print_levels(cli::Remote& remote, const Values&) {
   return {};
 }
 
+Status print_proof_part(cli::Remote& remote, const Values& v) {
+  return setup::print_proof(remote, v.name, v.facts);
+}
+
 Status print_token(cli::Remote&, const Values& v) {
   SP_TRY(const std::string text, cli::read_text(v.token_file, cli::Secrecy::secret));
   auto token = cli::parse_token_file(text);
@@ -246,6 +252,9 @@ int main(int argc, char** argv) {
       .argument("NUMBER", v.computer, "Number of the node or host.")
       .number("--since", 0, INT64_MAX, v.since_s, "Time of the restart, in seconds since 1970.");
   verb("level", "Print the feature level, and the highest one of this release.", print_levels);
+  verb("prove", "Print the next steps of a proof, or its report.", print_proof_part)
+      .argument("PART", v.name, "The part of the proof.")
+      .optional_argument("FOLDER", v.facts, "Folder with the results so far.");
   verb("token", "Print the secret token in a token file.", print_token)
       .argument("FILE", v.token_file, "The token file.");
   return options.execute(argc, argv);

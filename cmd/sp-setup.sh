@@ -18,6 +18,7 @@ Usage: sp-setup [OPTIONS] CLUSTER ADDRESS[+ADDRESS...][,DISK...][,journal=DRIVE]
        sp-setup [OPTIONS] --remove-disk NUMBER... --yes
        sp-setup [OPTIONS] --remove NAME... --yes
        sp-setup [OPTIONS] --servers NODE COUNT
+       sp-setup [OPTIONS] --prove [FILE]
        sp-setup [OPTIONS] --shutdown --yes
        sp-setup [OPTIONS] --harden --yes
        sp-setup [OPTIONS] --upgrade PACKAGE... | --restart | --report FILE
@@ -38,6 +39,7 @@ Options:
   --harden                    End the shared key, the shared token and plain HTTP in a running cluster.
   --hardened                  Not needed: each new cluster is hardened.
   --json                      Print the final status of the cluster as JSON.
+  --prove                     Test the drives and links, and stop each node under load. FILE gets the report.
   --recovery-key FILE         The recovery key, from 'sp-encrypt new-recovery-key'.
   --rejoin                    Bring back a node or host that was installed again.
   --remove                    Take nodes or hosts out of the cluster permanently.
@@ -48,7 +50,7 @@ Options:
   --servers                   Spread the disks of a node over this number of sp-serve processes.
   --shutdown                  Power off all computers: first the users of volumes, then the servers.
   --skip NAME                 Leave this computer out, for example because it is off. May be repeated.
-  --timeout DURATION          How long to wait for a computer (default 1h; with --shutdown 10m).
+  --timeout DURATION          How long to wait for a computer (default 1h; with --shutdown and --prove 10m).
   --upgrade                   Install these .deb or .rpm files and restart, one computer at a time.
   --version                   Print the version and exit.
   --yes                       Confirm a removal, a shutdown or a hardening.
@@ -76,6 +78,7 @@ declare -A options_of=(
   [upgrade]='--allow-pause --json --skip --timeout'
   [restart]='--allow-pause --json --skip --timeout'
   [report]='--skip'
+  [prove]='--timeout'
 )
 job=create allow_pause='' direct='' drivers='' dry_run='' encrypt='' hardened='' recovery_key='' report='' format=table timeout=''
 dead='' force='' yes=''
@@ -95,7 +98,7 @@ while [ $# -gt 0 ]; do
   case $word in
     -h | --help) usage; exit 0 ;;
     --version) exec sp-status --version ;;
-    --add | --add-host | --rejoin | --replace-disk | --remove-disk | --remove | --servers | --shutdown | --harden | --upgrade | --restart | --report)
+    --add | --add-host | --rejoin | --replace-disk | --remove-disk | --remove | --servers | --shutdown | --harden | --upgrade | --restart | --report | --prove)
       [[ $job == create || --$job == "$word" ]] || fail 2 "--$job and $word are two jobs: run one after the other"
       job=${word#--} report=$value
       continue
@@ -124,7 +127,7 @@ for word in "${given[@]}"; do
   [[ " ${options_of[$job]} " == *" $word "* ]] || fail 2 "$word is no option of the job '$job', which takes: --dry-run ${options_of[$job]}"
 done
 [[ -n $yes$dry_run || ${options_of[$job]} != *--yes* ]] || fail 2 "confirm --$job with --yes, or look first with --dry-run"
-[[ -n $timeout || $job != shutdown ]] || timeout=10m
+[[ -n $timeout || ! $job =~ ^(shutdown|prove)$ ]] || timeout=10m
 timeout=${timeout:-1h}
 declare -A seconds_of=([s]=1 [m]=60 [h]=3600 [d]=86400)
 [[ $timeout =~ ^([1-9][0-9]{0,5})([smhd])$ ]] || fail 2 "--timeout needs a time such as 90s, 30m or 2h"
@@ -135,7 +138,7 @@ parts=$top/share/sp/setup
 [ -d "$parts" ] || parts=$top/lib/tools/setup
 # All parts are read at once, because an upgrade replaces them.
 for part in computers servers disks drive_checks journals secrets harden maintenance config create add add_host \
-  duties remove_disk rejoin remove server_count shutdown upgrade upgrade_agent report; do
+  duties remove_disk rejoin remove server_count shutdown upgrade upgrade_agent report prove; do
   # shellcheck source=/dev/null
   . "$parts/$part.sh"
 done

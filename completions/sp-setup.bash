@@ -1,2 +1,2 @@
 # Completion of sp-setup for bash.
-complete -o default -W '--add --add-host --allow-pause --dead --direct --drivers --dry-run --encrypt --fault-set --force --group --harden --hardened --help --json --recovery-key --rejoin --remove --remove-disk --replace-disk --report --restart --servers --shutdown --skip --timeout --upgrade --version --yes' sp-setup
+complete -o default -W '--add --add-host --allow-pause --dead --direct --drivers --dry-run --encrypt --fault-set --force --group --harden --hardened --help --json --prove --recovery-key --rejoin --remove --remove-disk --replace-disk --report --restart --servers --shutdown --skip --timeout --upgrade --version --yes' sp-setup

@@ -24,7 +24,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-balance cancel") printf '%s\n' --help ;;
     "sp-balance status") printf '%s\n' --help --wait ;;
     "sp-beacon ") printf '%s\n' --accept-hardware --bootstrap '--config=PATH' --help '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
-    "sp-bench ") printf '%s\n' '--block=SIZE' '--config=PATH' '--depth=N' '--direct-writes=auto|on|off' --exact --force '--format=table|tsv|json' '--from=SIZE' --help '--jobs=N' --json --no-header --no-verify '--node=N' '--operations=N' '--pattern=random|sequential' '--ramp=DURATION' '--range=SIZE' '--reads=N' --show-config '--spin=DURATION' '--time=DURATION' '--timeout=DURATION' --verbose --version '--vhost=PATH' --yes ;;
+    "sp-bench ") printf '%s\n' '--block=SIZE' '--check=FILE' '--config=PATH' '--depth=N' '--direct-writes=auto|on|off' --exact --force '--format=table|tsv|json' '--from=SIZE' --help '--jobs=N' --json --no-header --no-verify '--node=N' '--operations=N' '--pattern=random|sequential' '--ramp=DURATION' '--range=SIZE' '--reads=N' '--record=FILE' --show-config '--spin=DURATION' '--time=DURATION' '--timeout=DURATION' --verbose --version '--vhost=PATH' --yes ;;
     "sp-block ") printf '%s\n' '--config=PATH' --help '--node=N' --release --show-config '--spin=DURATION' --verbose --version '--way=ublk|nbd|fuse' ;;
     "sp-cert ") printf '%s\n' '--config=PATH' --help '--node=N' --show-config --version ;;
     "sp-cert list") printf '%s\n' --exact '--format=table|tsv|json' --help --json --no-header ;;
@@ -184,6 +184,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-setup-plan order") printf '%s\n' --help '--maintenance=TEXT' ;;
     "sp-setup-plan back") printf '%s\n' --help '--since=N' ;;
     "sp-setup-plan level") printf '%s\n' --help ;;
+    "sp-setup-plan prove") printf '%s\n' --help ;;
     "sp-setup-plan token") printf '%s\n' --help ;;
     "sp-share ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-share list") printf '%s\n' --help ;;
@@ -344,7 +345,7 @@ _sp_verbs() { # command: its verbs
     sp-replicate) echo key site run status list verify fetch expire serve authorized-keys receive ;;
     sp-scrub) echo start pause continue status ;;
     sp-security) echo status check settings require allow encrypt-data cipher ;;
-    sp-setup-plan) echo new add replace rejoin remove-disks retire servers node-of managers active users order back level token ;;
+    sp-setup-plan) echo new add replace rejoin remove-disks retire servers node-of managers active users order back level prove token ;;
     sp-share) echo list create update move delete ;;
     sp-snap) echo create list space show delete deleted undelete purge rename tag keep rollback clone diff send receive verify ;;
     sp-stat) echo print targets hosts ;;

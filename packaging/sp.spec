@@ -25,7 +25,7 @@ Requires(post): systemd, coreutils, gawk, grep, sed
 Requires(preun): systemd, coreutils, sed
 Requires(postun): systemd, coreutils
 Recommends: systemd-udev, kmod, openssh-clients, openssh-server, /usr/bin/curl, jq, smartmontools, e2fsprogs
-Suggests: rclone >= 1.56, keepalived, frr, nfs-ganesha, nfs-ganesha-vfs, xfsprogs, qemu-img, libxml2, bash-completion, sp-compat
+Suggests: rclone >= 1.56, keepalived, frr, nfs-ganesha, nfs-ganesha-vfs, xfsprogs, qemu-img, libxml2, iperf3, bash-completion, sp-compat
 
 %description
 %include %{_sourcedir}/sp.description

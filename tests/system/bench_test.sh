@@ -41,6 +41,20 @@ code=0; sp-bench v --range 1M --time 1s --ramp 0s >/dev/null 2>"$work/error" || 
 grep -q "no load has written" "$work/error" || fail "$(cat "$work/error")"
 sp-bench v --range 1M --time 1s --ramp 0s --no-verify >/dev/null
 
+# A recording destroys nothing unasked, and its check blames nobody for what others do. plug_test.sh cuts the power.
+refused 5 'the volume has data' sp-bench v --record "$work/record"
+[ ! -e "$work/record" ] || fail "a refused recording leaves its file"
+refused 2 'give --yes too' sp-bench v --record "$work/record" --force
+refused 2 'exclude --vhost' sp-bench v --record "$work/record" --jobs 2
+sp-bench v --record "$work/record" --operations 40 --force --yes >/dev/null
+refused 5 exists sp-bench v --record "$work/record" --yes
+refused 2 'excludes --block' sp-bench v --check "$work/record" --depth 1
+refused 2 'no file of' sp-bench v --check "$work/strange"
+sp-bench v --check "$work/record" --json | jq -e '.passed and .acknowledged == 40' >/dev/null
+sp-bench v --record "$work/later" --operations 1 --yes >/dev/null
+refused 5 'a later recording' sp-bench v --check "$work/record"
+jq -e '[.disks[].durable_us] | min > 0' "$work/json" >/dev/null || fail "no time of durable writes: $(cat "$work/json")"
+
 # A signal ends it, in order: the volume is free again.
 sp-bench v --no-verify --time 1h --ramp 0s >"$work/out" 2>&1 & bench=$!
 for _ in $(seq 100); do sp-attach --list --format=tsv --no-header | grep -q . && break; sleep 0.1; done

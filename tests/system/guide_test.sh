@@ -7,10 +7,11 @@
 #   systemctl  checks that sp ships the units, and starts or restarts the processes of the node
 #   sp-setup   checks its options with the real program. local-cluster.sh creates the cluster (the real one: install_test.sh),
 #              and the real steps harden it. With --encrypt, the disks of that cluster are converted.
-#              For --add, --replace-disk and --upgrade, the real sp-setup-plan decides. life_test.sh and renewal_test.sh run all jobs
+#              For --add, --replace-disk and --upgrade, the real sp-setup-plan decides. life_test.sh, renewal_test.sh and prove_test.sh run all jobs
 #   systemd-run  runs the command
 #   sp-watch   checks its verb and options with the real program (the real one: watch_test.sh)
 #   sp-attach  serves a socket. mkfs.ext4 writes a real file system through it, and mount checks that file system
+#   sp-bench --record  is real. The servers of beta and gamma are killed under it, and a signal ends it
 #   setfacl    names the user of the test
 #   sp-node raise-level  is real, but a new cluster has the newest level, and must say that it has this level already
 # shellcheck disable=SC1090,SC1091,SC2016,SC2154 # what one_cluster.sh sets
@@ -148,7 +149,7 @@ sp-setup() {
     --upgrade) upgrade_beta "$2"; return ;;
     --replace-disk) replace_disk "$2" "$3"; return ;;
     --encrypt) encrypt_disks "$3"; return ;;
-    --servers | --remove-disk | --remove | --rejoin | --shutdown | --harden) return ;;
+    --servers | --remove-disk | --remove | --rejoin | --shutdown | --harden | --prove) return ;;
   esac
   [[ $* =~ ^[a-z]+(\ [0-9.]+,[^ ,]+){3}$ ]] || fail "sp-setup $* has no stand-in"
   cluster up --nodes 3 --disks 1 --size 128M
@@ -175,6 +176,15 @@ encrypt_disks() { # the recovery key
   sp-encrypt set-recovery-key --recovery-key "$1"
   for node in 1 2 3; do sp-encrypt new-secret --node "$node"; done
   sp-encrypt start --all --wait
+}
+
+sp-bench() {
+  [ "$2" = --record ] || { command sp-bench "$@"; return; }
+  "$build/bin/sp-bench" "$@" &
+  wait_for "grep -qs ^acknowledged $3"
+  for node in 2 3; do cluster kill "$node" --only serve; done
+  kill $!
+  wait $!
 }
 
 setfacl() { command setfacl "${@//u:sp-backup:/u:$(id -un):}"; }
@@ -221,6 +231,13 @@ printed 301
 [ "$(sp-token list node-1 --json | jq '[.] | flatten[0].computer')" = 1 ] || fail "the token of alpha does not end with it"
 run_block Install
 [ "$(stat -c %a recovery.key)" = 600 ]
+
+run_block Prove
+run_block Prove
+for node in 2 3; do cluster start "$node" --only serve; done
+run_block Prove
+printed '^ *301 .* (kept|untested) '
+sp-status --wait healthy --timeout 60s >/dev/null
 
 run_block Secure
 ! grep -w open "$dir/block.log" || fail "the encrypted cluster leaves a point open"

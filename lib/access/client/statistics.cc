@@ -59,11 +59,10 @@ void ask_statistics(io::Host& host, member::Member& member, Servers& servers,
       if (reply.ok()) asking->rows[i].logs = std::move(reply->disks);
       asking->ended();
     });
-    servers.request(server, 0, std::move(message),
-                    [asking, i](Result<wire::Message> reply) {
-                      answered(asking->rows[i], reply);
-                      asking->ended();
-                    });
+    servers.request(server, 0, std::move(message), [asking, i](Result<wire::Message> reply) {
+      answered(asking->rows[i], reply);
+      asking->ended();
+    });
   }
   host.reactor.post([asking] { asking->ended(); });
 }

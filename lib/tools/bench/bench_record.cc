@@ -100,8 +100,7 @@ class RecordingJob final : public RecordJob {
   Status append(std::string_view lines) {
     while (!lines.empty()) {
       const ssize_t count = ::write(file_.number(), lines.data(), lines.size());
-      if (count < 0)
-        return os::system_error("the recording ends early: write " + path_, errno);
+      if (count < 0) return os::system_error("the recording ends early: write " + path_, errno);
       lines.remove_prefix(static_cast<size_t>(count));
       is_empty_ = false;
     }
@@ -111,9 +110,9 @@ class RecordingJob final : public RecordJob {
   std::string progress() const override {
     const io::Duration wait = recorder_->present_wait();
     if (recorder_->acknowledged() == 0) return "prepares the volume";
-    return fmt::format("{} writes recorded; {}", recorder_->acknowledged(),
-                       wait < redraw_interval ? "cut the power now"
-                                              : "no answer for " + format_duration(wait));
+    return fmt::format(
+        "{} writes recorded; {}", recorder_->acknowledged(),
+        wait < redraw_interval ? "cut the power now" : "no answer for " + format_duration(wait));
   }
 
   void stop() override { recorder_ ? recorder_->stop() : RecordJob::stop(); }
@@ -149,7 +148,8 @@ class CheckingJob final : public RecordJob {
     cli::Table table(
         {{"offset", "OFFSET"}, {"bytes", "BYTES"}, {"state", "STATE"}, {"disks", "DISKS"}});
     for (const FaultyWrite& write : check_->faulty()) {
-      const auto disks = volume.disks_of(static_cast<uint32_t>(write.offset / limits::object_bytes));
+      const auto disks =
+          volume.disks_of(static_cast<uint32_t>(write.offset / limits::object_bytes));
       table.add({write.offset, record_.recording.write_bytes, std::string(name_of(write.state)),
                  fmt::format("{}", fmt::join(disks, ","))});
     }

@@ -48,10 +48,11 @@ void DiskStory::take_restart(const wire::DiskLog& log) {
   const auto first_lost = std::ranges::find_if(
       confirmed_, [&](const auto& confirmed) { return confirmed.first > log.opened_at; });
   if (first_lost != confirmed_.end()) {
-    const uint64_t lost_ms = confirmed_.back().second - first_lost->second;
+    const uint64_t lost_ms = std::max(confirmed_.back().second, first_lost->second) - first_lost->second;
     note(DiskResult::lost,
-         lost_ms == 0 ? "lost the last writes that it had confirmed"
-                      : fmt::format("lost at least {} ms of writes that it had confirmed", lost_ms));
+         lost_ms == 0
+             ? "lost the last writes that it had confirmed"
+             : fmt::format("lost at least {} ms of writes that it had confirmed", lost_ms));
   } else if (has_stopped_at_work_ && log.session == last_->session + 1) {
     note(DiskResult::kept, "has all writes that it had confirmed");
   } else if (has_stopped_at_work_) {

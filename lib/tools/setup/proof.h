@@ -1,7 +1,7 @@
 // The rules of `sp-setup --prove`: what to measure next, and what the results mean. Pure.
 //
 // Each step names the file that gets the output of its command. So the next steps, and the report,
-// follow from the cluster and the files so far. sp-setup-plan(8) describes the lines of the steps.
+// follow from the cluster and the files so far. prove.sh reads the words of the steps.
 #pragma once
 #include <cstdint>
 #include <map>

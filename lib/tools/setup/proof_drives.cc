@@ -60,9 +60,11 @@ std::string drive_fault(const ProofFacts& facts, const ProofFacts::Disk& disk,
     rates.push_back(best[other.id].mib_per_second);
   }
   const double usual_us = reference_of(times, 0, true), usual_rate = reference_of(rates, 0, false);
-  if (usual_us > 0 && own.write_us > std::max(usual_us * drive_factor_max, usual_us + drive_slack_us))
-    return fmt::format("is slow: a small durable write takes {:.0f} us, and {:.0f} us on similar disks",
-                       own.write_us, usual_us);
+  if (usual_us > 0 &&
+      own.write_us > std::max(usual_us * drive_factor_max, usual_us + drive_slack_us))
+    return fmt::format(
+        "is slow: a small durable write takes {:.0f} us, and {:.0f} us on similar disks",
+        own.write_us, usual_us);
   if (own.mib_per_second > 0 && own.mib_per_second * drive_factor_max < usual_rate)
     return fmt::format("is slow: it writes {:.0f} MiB/s, and similar disks {:.0f} MiB/s",
                        own.mib_per_second, usual_rate);
@@ -88,8 +90,9 @@ std::string drive_steps(const ProofFacts& facts) {
       if (!is_wanted || facts.result(drive_file("large", i, attempt)) != nullptr) continue;
       // About one write is open at each disk, so none waits in a queue.
       const size_t depth = std::clamp<size_t>(count / 3, 1, 128);
-      return fmt::format("{0} {2} 4K {3} {4}\n{1} {2} 1M {3} {4}\n", drive_file("small", i, attempt),
-                         drive_file("large", i, attempt), volume_of_drives(i), depth, drive_seconds);
+      return fmt::format("{0} {2} 4K {3} {4}\n{1} {2} 1M {3} {4}\n",
+                         drive_file("small", i, attempt), drive_file("large", i, attempt),
+                         volume_of_drives(i), depth, drive_seconds);
     }
   }
   return "";
@@ -119,9 +122,10 @@ ProofPart judge_drives(const ProofFacts& facts) {
                figures.mib_per_second});
   }
   if (!slow_flash.empty())
-    part.notes.push_back(fmt::format("flash that needs over 1 ms often lacks power-loss protection: "
-                                     "disks {}",
-                                     fmt::join(slow_flash, ", ")));
+    part.notes.push_back(
+        fmt::format("flash that needs over 1 ms often lacks power-loss protection: "
+                    "disks {}",
+                    fmt::join(slow_flash, ", ")));
   part.table = table.format({});
   return part;
 }

@@ -71,7 +71,8 @@ std::string link_fault(const ProvenLink& link, double usual_rate, double usual_u
   if (link.mbit_per_second * rate_factor_max < usual_rate)
     return fmt::format("is slow: it carries {:.0f} Mbit/s, and similar links {:.0f} Mbit/s",
                        link.mbit_per_second, usual_rate);
-  if (usual_us > 0 && link.delay_us > std::max(usual_us * delay_factor_max, usual_us + delay_slack_us))
+  if (usual_us > 0 &&
+      link.delay_us > std::max(usual_us * delay_factor_max, usual_us + delay_slack_us))
     return fmt::format("is slow: a round trip takes {:.0f} us, and {:.0f} us on similar links",
                        link.delay_us, usual_us);
   if (link.has_witness && link.delay_us > witness_delay_us_max)
@@ -151,7 +152,8 @@ std::string link_steps(const ProofFacts& facts) {
 
 ProofPart judge_links(const ProofFacts& facts) {
   std::vector<ProvenLink> links = measured_links(facts);
-  if (links.empty()) return {.name = "links", .notes = {"one node has no links"}, .is_skipped = true};
+  if (links.empty())
+    return {.name = "links", .notes = {"one node has no links"}, .is_skipped = true};
   find_link_faults(links);
   ProofPart part{"links"};
   cli::Table table({{"from", "FROM"},
@@ -165,8 +167,8 @@ ProofPart judge_links(const ProofFacts& facts) {
     if (!link.fault.empty())
       part.faults.push_back(fmt::format("the link from node {} to node {} on network {} {}",
                                         link.from->id, link.to->id, link.network + 1, link.fault));
-    table.add({uint64_t{link.from->id}, uint64_t{link.to->id}, uint64_t{link.network + 1}, link.kind,
-               link.mbit_per_second, link.delay_us, link.loss * 100});
+    table.add({uint64_t{link.from->id}, uint64_t{link.to->id}, uint64_t{link.network + 1},
+               link.kind, link.mbit_per_second, link.delay_us, link.loss * 100});
   }
   part.table = table.format({});
   return part;

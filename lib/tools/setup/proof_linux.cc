@@ -62,7 +62,8 @@ Result<VolumeUse> view_volume_use(cli::Remote& remote) {
       found.own.insert(volume.name);
   }
   for (const ClusterUse::Attachment& row : use.attachments)
-    (found.own.contains(row.volume) ? found.own_attached : found.others_attached).insert(row.volume);
+    (found.own.contains(row.volume) ? found.own_attached : found.others_attached)
+        .insert(row.volume);
   return found;
 }
 

@@ -102,7 +102,8 @@ ProofPart judge_health(const ProofFacts& facts) {
   if (status["warnings"].array() == nullptr) part.faults.emplace_back("sp-status has failed");
   std::set<std::string> codes;
   for (const api::Value& finding : status["warnings"].elements()) {
-    if (finding["severity"].text_or_empty() != "note") codes.insert(finding["code"].text_or_empty());
+    if (finding["severity"].text_or_empty() != "note")
+      codes.insert(finding["code"].text_or_empty());
   }
   for (const std::string& code : codes) part.faults.push_back("sp-status reports " + code);
   std::vector<NodeId> old_library;

@@ -43,6 +43,7 @@ tidy_node() { # file of the units, record
 leashed() { # node, function, arguments...
   (
     # With a writer of its own, the open does not wait if the leash was dropped already.
+    # shellcheck disable=SC2094
     exec 8<>"$stage/leash" <"$stage/leash" 8>&-
     feed "$1" bash --norc -c "$(declare -f "$2"); $2 \"\$@\"" bash "${@:3}"
   ) &
@@ -124,7 +125,8 @@ measure_link() { # a line of the steps
   exec 8>&-
   read -r file from source to target port rate segment <<<"$1"
   say "measures the link from ${name[from]} to ${name[to]} at $target"
-  run_iperf "$file.paced" --interval 0.1 --bitrate "$rate" --length 8K --set-mss "$segment" --no-delay
+  run_iperf "$file.paced" --interval 0.1 --bitrate "$rate" --length 8K --set-mss "$segment" \
+    --no-delay
   run_iperf "$file.flood" --interval 0 --parallel 4
 }
 

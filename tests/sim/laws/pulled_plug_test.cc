@@ -114,7 +114,13 @@ const PulledPlug pulled_plugs[] = {
     {"two starts", {2}, {}, "untested unknown untested intact, failed", 4096, false, 2},
     {"one liar of three", {1, 2, 3}, {2}, "kept lost kept intact, failed"},
     {"the others repair a liar", {3}, {3}, "untested untested lost intact, failed"},
-    {"a liar while it records", {3}, {3}, "untested untested lost intact, failed", 4096, false, 1,
+    {"a liar while it records",
+     {3},
+     {3},
+     "untested untested lost intact, failed",
+     4096,
+     false,
+     1,
      true},
     {"all lie", {1, 2, 3}, {1, 2, 3}, "lost lost lost faulty, failed"},
 };
@@ -156,7 +162,8 @@ Status pull_plug(Case& one, const PulledPlug& row) {
   }
   if (row.records_on) {
     const Cluster::ServerProcess& server = *cluster.node(row.cut[0]).server;
-    cluster.world.run_until([&] { return !server.server->disks().empty(); }, std::chrono::seconds(9));
+    cluster.world.run_until([&] { return !server.server->disks().empty(); },
+                            std::chrono::seconds(9));
     cluster.world.run_for(std::chrono::milliseconds(500));
     SP_CHECK(tester.end());
   }

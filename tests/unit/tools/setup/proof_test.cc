@@ -22,7 +22,8 @@ ProofFacts proof_facts(const std::string& shape) {
     const auto id = static_cast<NodeId>(facts.nodes.size() + 1);
     const std::string room = letter == 'w' ? "" : fmt::format("secret-{}", letter);
     facts.nodes.push_back({id, room, true, {fmt::format("10.9.9.{}", id)}, {4711}});
-    if (letter != 'w') facts.disks.push_back({static_cast<DiskId>(id * 100 + 1), id, true, false, true, {"all"}});
+    if (letter != 'w')
+      facts.disks.push_back({static_cast<DiskId>(id * 100 + 1), id, true, false, true, {"all"}});
   }
   return facts;
 }
@@ -53,7 +54,8 @@ struct MadeUpProof {
       std::istringstream lines(steps);
       std::set<NodeId> busy;
       NodeId from = 0, to = 0;
-      for (std::string file, rest; lines >> file >> from >> rest >> to && std::getline(lines, rest);) {
+      for (std::string file, rest;
+           lines >> file >> from >> rest >> to && std::getline(lines, rest);) {
         REQUIRE((busy.insert(from).second && busy.insert(to).second));
         const MadeUpLink one = link(from, to);
         ++link_runs;
@@ -116,20 +118,25 @@ TEST_CASE("a proof names a slow drive among those of its kind and group, and the
   for (size_t i = 3; i < 5; ++i) proof.facts.disks[i].is_flash = false;
   proof.facts.disks[5].groups = {"sata"};
   proof.facts.templates.push_back({"cheap", {"sata"}, uint64_t{1} << 40});
-  proof.write_us = [](DiskId disk) { return disk == 201 ? 281 : disk == 301 ? 280 : disk > 400 ? 9000 : 80; };
+  proof.write_us = [](DiskId disk) {
+    return disk == 201 ? 281 : disk == 301 ? 280 : disk > 400 ? 9000 : 80;
+  };
   proof.rate = [](DiskId disk) { return disk == 501 ? 49 : disk == 401 ? 150 : 900; };
   CHECK_FALSE(proof.run().has_passed);
-  CHECK(judge_drives(proof.facts).faults ==
-        Texts{"disk 201 of node 2 is slow: a small durable write takes 281 us, and 80 us on similar "
-              "disks",
-              "disk 501 of node 5 is slow: it writes 49 MiB/s, and similar disks 150 MiB/s"});
+  CHECK(
+      judge_drives(proof.facts).faults ==
+      Texts{"disk 201 of node 2 is slow: a small durable write takes 281 us, and 80 us on similar "
+            "disks",
+            "disk 501 of node 5 is slow: it writes 49 MiB/s, and similar disks 150 MiB/s"});
   CHECK(proof.stops.empty());
 }
 
 TEST_CASE("a proof fails for what it could not measure, and forgives one bad try") {
   MadeUpProof proof("aaa");
   int asked = 0;
-  proof.write_us = [&](DiskId disk) { return disk == 301 ? 0 : disk == 101 && ++asked == 1 ? 5000 : 80; };
+  proof.write_us = [&](DiskId disk) {
+    return disk == 301 ? 0 : disk == 101 && ++asked == 1 ? 5000 : 80;
+  };
   proof.link = [&](NodeId from, NodeId to) {
     if (proof.link_runs == 0) return MadeUpLink{10, 9000, 900};
     return from == 3 && to == 1 ? MadeUpLink{0, 0, 0} : MadeUpLink();
@@ -150,7 +157,8 @@ TEST_CASE("a proof names exactly the links of one bad node, whatever the distanc
     proof.link = [&](NodeId from, NodeId to) {
       const char one = shape[from - 1U], other = shape[to - 1U];
       MadeUpLink link = one == other ? MadeUpLink{25000, 40, 4} : MadeUpLink{2000, 1500, 0};
-      if (one == 'w' || other == 'w') link = {one == 'w' ? 10.0 : 100.0, one + other == 'a' + 'w' ? 900.0 : 20000.0, 0};
+      if (one == 'w' || other == 'w')
+        link = {one == 'w' ? 10.0 : 100.0, one + other == 'a' + 'w' ? 900.0 : 20000.0, 0};
       link.mbit *= 1 + static_cast<double>(random.below(50)) / 100;
       if (from != bad && to != bad) return link;
       if (fault == 0) link.mbit /= 4;
@@ -176,7 +184,9 @@ TEST_CASE("a load fails a proof by a lost write, a long wait or a missing result
            {R"({"disks":[{"disk":201,"result":"lost"}]})", "found that disk 201 has lost"},
            {"", "has failed"}}) {
     MadeUpProof proof("aaa");
-    proof.check = [&, good = proof.check](NodeId stopped) { return stopped == 2 ? row.first : good(0); };
+    proof.check = [&, good = proof.check](NodeId stopped) {
+      return stopped == 2 ? row.first : good(0);
+    };
     const ProofReport report = proof.run();
     CHECK_FALSE(report.has_passed);
     CHECK(says(report, "the load of node 1 while node 2 stopped " + row.second));
@@ -200,7 +210,9 @@ TEST_CASE("a proof reports the codes of findings, and the nodes that would gain 
 TEST_CASE("the volumes of a proof reach each disk, and leave most of the space free") {
   ProofFacts facts = proof_facts("aaw");
   facts.disks[1].groups = {"other"};
-  facts.templates = {{"again", {"all"}, 0}, {"default", {"all"}, 800 << 20}, {"far", {"other"}, uint64_t{1} << 40}};
+  facts.templates = {{"again", {"all"}, 0},
+                     {"default", {"all"}, 800 << 20},
+                     {"far", {"other"}, uint64_t{1} << 40}};
   CHECK(volume_steps(facts) ==
         "sp-prove-drives-1 default 41943040\nsp-prove-drives-2 far 1073741824\n"
         "sp-prove-node-1 default 41943040\nsp-prove-node-2 default 41943040\n");
