@@ -147,6 +147,8 @@ constexpr BodyDigests body_digests[] = {
     {56, "copy_read", {0, 0, 0, 0, 0xd75aea52ae76b4cf}},
     {57, "ask_absent", {0, 0, 0, 0, 0x63f6ab5acaa04a5d}},
     {58, "absent_reply", {0, 0, 0, 0, 0x20b3db0e49ee5148}},
+    {61, "ask_logs", {0, 0, 0, 0, 0, 0x7534cbf8a5133189}},
+    {62, "logs_reply", {0, 0, 0, 0, 0, 0xd2ac35f45ed58023}},
     {64, "begin_epoch", {0xabb633665bc84ba0, 0x75237a95ea8a7b52, 0x10edf2c58e66dfd6}},
     {65, "begin_epoch_reply", {0x0966af033e90df2b, 0, 0, 0, 0xa6f228085151e487}},
     {66, "prepare", {0x4564066f1d20c16b, 0x4564066f1d20c16b, 0x4564066f1d20c16b}},
