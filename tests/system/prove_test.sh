@@ -7,7 +7,7 @@ set -euo pipefail
 . "$(dirname "$0")/computers.sh"
 drive_size=256M
 mkdir "$dir"/{slow,slowed}
-"$root/tests/system/slow_folder.py" "$dir/slowed" "$dir/slow" 0.02 &
+"$root/tests/system/slow_folder.py" "$dir/slowed" "$dir/slow" &
 wait_for "mountpoint -q $dir/slow"
 
 prove() { # computer, exit code
@@ -25,10 +25,23 @@ has_left_nothing() { # computer
   ! ls "$dir"/*/run/sp-prove* 2>/dev/null || fail "a file is left"
   ! pgrep -a 'iperf3|sp-bench' || fail "a process is left"
 }
+# Files in memory are as fast as their share of the processors, which differs.
+slow_down() { # computer, names in /dev
+  local drive
+  must "$1" systemctl stop sp-serve@1
+  for drive in "${@:2}"; do
+    mv "$dir/$1/dev/$drive" "$dir/slowed/$1$drive"
+    echo 0.003 >"$dir/slowed/$1$drive.delay"
+    ln -s "$dir/slow/$1$drive" "$dir/$1/dev/$drive"
+  done
+  must "$1" systemctl start sp-serve@1
+  wait_for "on $1 sp-setup-plan back $1 2>/dev/null"
+}
 three_servers() {
   [ ! -e "$dir/1" ] || return 0
   new_computers 1 2 3
   must 1 'sp-setup lab 10.99.0.{1,2,3},/dev/sdb'
+  for computer in 1 2 3; do slow_down "$computer" sdb; done
   must 1 'sp-volume create mine --size 4M --template default'
 }
 
@@ -74,10 +87,9 @@ is_ended() {
 
 names_faults() {
   three_servers
-  must 3 "systemctl stop sp-serve@1 && mv /dev/sdb $dir/slowed/ && ln -s $dir/slow/sdb /dev/ && systemctl start sp-serve@1"
+  echo 0.03 >"$dir/slowed/3sdb.delay"
   must 2 'nft "table ip wall { chain in { type filter hook input priority 0;
     ip saddr 10.99.0.1 numgen random mod 100 < 2 drop; }; }"'
-  wait_for 'on 1 sp-setup-plan back 3 2>/dev/null'
   prove 1 1
   said 'disk 301 of node 3 is slow'
   said 'the link from node 1 to node 2 on network 1 loses packets'
@@ -91,9 +103,11 @@ small_shapes() {
   new_computers 4 5 6
   add_drive 4 sdc
   must 4 'sp-setup lab 10.99.0.4,/dev/sdb,/dev/sdc'
+  slow_down 4 sdb sdc
   prove 4 0
   said 'stops   skipped'
   must 4 'sp-setup --add 10.99.0.5,/dev/sdb --witness 10.99.0.6 && sp-balance status --wait'
+  slow_down 5 sdb
   prove 4 0
   said 'to a witness'
   said 'stops   pass'

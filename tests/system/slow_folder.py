@@ -1,12 +1,13 @@
 #!/usr/bin/python3
-"""slow_folder.py FOLDER MOUNT SECONDS: shows the files of FOLDER at MOUNT, and delays each write."""
+"""slow_folder.py FOLDER MOUNT: shows the files of FOLDER at MOUNT.
+Each write to FILE waits for the seconds in FILE.delay."""
 import os
 import sys
 import time
 
 import fusepy
 
-folder, mount, delay = sys.argv[1:]
+folder, mount = sys.argv[1:]
 
 
 class Slow(fusepy.Operations):
@@ -21,7 +22,8 @@ class Slow(fusepy.Operations):
         return os.pread(fh, size, offset)
 
     def write(self, path, data, offset, fh):
-        time.sleep(float(delay))
+        with open(f"{folder}{path}.delay") as delay:
+            time.sleep(float(delay.read() or 0))
         return os.pwrite(fh, data, offset)
 
 

@@ -45,14 +45,28 @@ void classify_link(const ProofFacts& facts, ProvenLink& link) {
   if (link.has_witness) link.peers += " " + (from_witness ? link.to : link.from)->room;
 }
 
+// iperf3 repeats keys in its member "start", which our parser refuses. The totals come last.
+api::Value iperf_totals(const ProofFacts& facts, const std::string& name) {
+  constexpr std::string_view key = "\"end\":";
+  const std::string* const text = facts.result(name);
+  if (text == nullptr) return {};
+  for (size_t at = text->find(key); at != std::string::npos; at = text->find(key, at + 1)) {
+    const size_t next = text->find_first_not_of(" \t\n", at + key.size());
+    if (next == std::string::npos || (*text)[next] != '{') continue;
+    const auto rest = api::parse_json("{" + text->substr(at));
+    if (rest.ok()) return (*rest)["end"];
+  }
+  return {};
+}
+
 void read_link_results(const ProofFacts& facts, ProvenLink& link) {
   while (facts.result(link.file(link.tries + 1) + ".flood") != nullptr) {
     const std::string file = link.file(++link.tries);
-    const api::Value flood = result_json(facts, file + ".flood");
+    const api::Value flood = iperf_totals(facts, file + ".flood");
     link.mbit_per_second = std::max(
-        link.mbit_per_second, number_in(flood["end"]["sum_received"]["bits_per_second"]) / 1e6);
-    const api::Value paced = result_json(facts, file + ".paced");
-    for (const api::Value& stream : paced["end"]["streams"].elements()) {
+        link.mbit_per_second, number_in(flood["sum_received"]["bits_per_second"]) / 1e6);
+    const api::Value paced = iperf_totals(facts, file + ".paced");
+    for (const api::Value& stream : paced["streams"].elements()) {
       const double segments = number_in(stream["sender"]["bytes"]) / segment_bytes;
       const double resent = number_in(stream["sender"]["retransmits"]);
       const double delay_us = number_in(stream["sender"]["min_rtt"]);

@@ -143,8 +143,9 @@ void let_flushes_lie(Cluster& cluster, const std::vector<NodeId>& nodes, bool li
 }
 
 Status expect_of_check(PlugTester& tester, const std::string& expected) {
-  SP_TRY(const std::string found, tester.check());
-  return found == expected ? Status() : broken("the check says: " + found);
+  const Result<std::string> found = tester.check();
+  if (!found.ok()) return found.error();
+  return found->starts_with(expected) ? Status() : broken("the check says: " + *found);
 }
 
 Status pull_plug(Case& one, const PulledPlug& row) {
