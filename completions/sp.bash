@@ -185,6 +185,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-setup-plan order") printf '%s\n' --help '--maintenance=TEXT' ;;
     "sp-setup-plan back") printf '%s\n' --help '--since=N' ;;
     "sp-setup-plan level") printf '%s\n' --help ;;
+    "sp-setup-plan listed") printf '%s\n' --help ;;
     "sp-setup-plan token") printf '%s\n' --help ;;
     "sp-share ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-share list") printf '%s\n' --help ;;
@@ -345,7 +346,7 @@ _sp_verbs() { # command: its verbs
     sp-replicate) echo key site run status list verify fetch expire serve authorized-keys receive ;;
     sp-scrub) echo start pause continue status ;;
     sp-security) echo status check settings require allow encrypt-data cipher ;;
-    sp-setup-plan) echo new add replace rejoin remove-disks retire servers node-of managers active users order back level token ;;
+    sp-setup-plan) echo new add replace rejoin remove-disks retire servers node-of managers active users order back level listed token ;;
     sp-share) echo list create update move delete ;;
     sp-snap) echo create list space show delete deleted undelete purge rename tag keep rollback clone diff send receive verify ;;
     sp-stat) echo print targets hosts ;;

@@ -110,8 +110,9 @@ Status check_rooms(const Layout& layout) {
   const std::set<NodeId> servers = listed_servers(config);
   for (const NodeId id : servers)
     if (const cli::NodeConfig& node = config.nodes.at(id); node.room.empty())
-      return Error(Code::invalid, fmt::format("{} has disks, so it needs a room. Name {} after a --room",
-                                              node.name, node.address));
+      return Error(Code::invalid,
+                   fmt::format("{} has disks, so it needs a room. Name {} after a --room",
+                               node.name, node.address));
   for (const std::string& room : rooms)
     if (count_fault_sets(config, servers, room) < map::copies_per_room)
       return Error(Code::invalid,

@@ -213,11 +213,11 @@ TEST_CASE_FIXTURE(Grown, "a new drive must keep the data of its node below the p
 
 TEST_CASE_FIXTURE(Grown, "the listing has what sp.toml says, in any spelling") {
   create(diskless(1) + "drive /dev/sdb /dev/disk/by-id/x 2 ssd\n");
-  file =
-      *ConfigText::parse(file.text() +
-                             "[host]\nstate_dir = '/s p'\n[ node . 2 ]\nname = 'b'\n"
-                             "address = 'fd00::2'\nroom = 'r'\nserver.1.disks = [\n'/c', # '/d'\n]\n",
-                         "f");
+  file = *ConfigText::parse(
+      file.text() +
+          "[host]\nstate_dir = '/s p'\n[ node . 2 ]\nname = 'b'\n"
+          "address = 'fd00::2'\nroom = 'r'\nserver.1.disks = [\n'/c', # '/d'\n]\n",
+      "f");
   CHECK(listing_text(file) ==
         "id 00000000000000aa\nkey_file /etc/sp/key\ntoken_file /etc/sp/token\nhost_state_dir /s p\n"
         "node 1 n1 10.0.0.1\nmanage 1 yes\ndisk 1 /dev/disk/by-id/x-part1\n"
