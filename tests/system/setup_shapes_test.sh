@@ -45,7 +45,7 @@ test_one() {
   restart_all 1
   said 'all I/O pauses'
 
-  on 1 'sp-attach db --socket /run/db.sock' >/dev/null 2>&1 </dev/null &
+  "$dir/bin/ssh" 10.99.0.1 'exec sp-attach db --socket /run/db.sock' >/dev/null 2>&1 </dev/null &
   wait_for "[ -S $dir/1/run/db.sock ]"
   add_drive 1 sdd
   refused 4 --allow-pause 'sp-setup --replace-disk 101 /dev/sdd'
