@@ -122,7 +122,8 @@ TEST_CASE("a shape that would not do what it promises is refused") {
            {diskless(5) + two_servers + witness_at(4), "server with drives first"},
            {two_rooms, "need a witness"},
            {two_rooms + server_in(5) + witness_at(6), "n5 has disks, so it needs"},
-           {two_rooms + server_in(5, "north") + witness_at(6), "east, north, west"},
+           {two_rooms + server_in(5, "north") + witness_at(6), "names a third room"},
+           {server_in(1, "east") + server_in(2, "east") + witness_at(6), "would have: east."},
            {server_in(1, "east") + west, "room east keeps two copies"},
            {server_in(1, "east", "a") + server_in(2, "east", "a") + west, "room east keeps"},
            {server_in(1, "east", "a") + server_in(2, "east", "b") + west, "all 4\nmin-copies 2"}}) {
