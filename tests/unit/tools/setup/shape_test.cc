@@ -122,7 +122,8 @@ TEST_CASE("a shape that would not do what it promises is refused") {
            {diskless(5) + two_servers + witness_at(4), "server with drives first"},
            {two_rooms, "need a witness"},
            {two_rooms + server_in(5) + witness_at(6), "n5 has disks, so it needs"},
-           {two_rooms + server_in(5, "north") + witness_at(6), "east, north, west"},
+           {two_rooms + server_in(5, "north") + witness_at(6), "names a third room"},
+           {server_in(1, "east") + server_in(2, "east") + witness_at(6), "would have: east."},
            {server_in(1, "east") + west, "room east keeps two copies"},
            {server_in(1, "east", "a") + server_in(2, "east", "a") + west, "room east keeps"},
            {server_in(1, "east", "a") + server_in(2, "east", "b") + west, "all 4\nmin-copies 2"}}) {
@@ -213,11 +214,11 @@ TEST_CASE_FIXTURE(Grown, "a new drive must keep the data of its node below the p
 
 TEST_CASE_FIXTURE(Grown, "the listing has what sp.toml says, in any spelling") {
   create(diskless(1) + "drive /dev/sdb /dev/disk/by-id/x 2 ssd\n");
-  file =
-      *ConfigText::parse(file.text() +
-                             "[host]\nstate_dir = '/s p'\n[ node . 2 ]\nname = 'b'\n"
-                             "address = 'fd00::2'\nroom = 'r'\nserver.1.disks = [\n'/c', # '/d'\n]\n",
-                         "f");
+  file = *ConfigText::parse(
+      file.text() +
+          "[host]\nstate_dir = '/s p'\n[ node . 2 ]\nname = 'b'\n"
+          "address = 'fd00::2'\nroom = 'r'\nserver.1.disks = [\n'/c', # '/d'\n]\n",
+      "f");
   CHECK(listing_text(file) ==
         "id 00000000000000aa\nkey_file /etc/sp/key\ntoken_file /etc/sp/token\nhost_state_dir /s p\n"
         "node 1 n1 10.0.0.1\nmanage 1 yes\ndisk 1 /dev/disk/by-id/x-part1\n"
