@@ -97,7 +97,7 @@ one_server() {
   wait_for 'sp-node check-stop 1 >/dev/null'
   create_load
   start_load
-  refused 4 "different drives" sp-template update demo --copies 3
+  refused 5 "different drives" sp-template update demo --copies 3
   sp-template update demo --copies 2 >/dev/null
   at_rest
   same "$(findings | grep -c 'SINGLE-POINT\|MIN-COPIES')" 1 "notes about the shape"
@@ -182,7 +182,7 @@ three_servers() {
   sp-template update demo --copies 3 >/dev/null 2>&1
   at_rest
   copies_are 3 2 || fail "three servers: $(sp-template show demo)"
-  refused 4 "--yes" sp-template update demo --copies 2
+  refused 5 "--yes" sp-template update demo --copies 2
   sp-template update demo --copies 2 --min-copies 1 --yes >/dev/null
   at_rest
   sp-template update demo --copies 3 >/dev/null 2>&1
