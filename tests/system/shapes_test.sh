@@ -105,6 +105,8 @@ one_server() {
   [[ $(sp-node check-stop 1 || true) == *"one server"*load* ]] || fail "check-stop does not name the volume in use"
   sp-disk eject 101 >/dev/null
   load_goes_on
+  sp-disk retest 101 >/dev/null
+  at_rest
   cluster stop 1
   cluster start 1
   at_rest
