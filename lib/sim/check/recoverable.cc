@@ -135,6 +135,7 @@ class Judge {
     // Either end of a broken link may be the one that goes on.
     if (core_.partial() != 0 && !core_.both_ways(facts.client_node, core_.partial()))
       return "its client's node is at a broken link";
+    if (reaches_no_server(facts.client_node)) return "the port of each server is closed to it";
     const auto volume = situation_.map->volumes.find(facts.volume);
     if (volume == situation_.map->volumes.end()) return "it is not there";
     for (const auto& [id, row] : situation_.map->sets) {
@@ -146,6 +147,17 @@ class Judge {
       if (std::string why = band_excuse(band, grounds); !why.empty()) return why;
     }
     return "";
+  }
+
+  // A detour needs another server, which a small cluster may not have.
+  bool reaches_no_server(NodeId client) const {
+    bool is_refused = false;
+    for (const auto& [id, disk] : situation_.disks) {
+      if (health_of(id) == Health::gone) continue;
+      if (!situation_.closed_ports.contains({client, disk.node})) return false;
+      is_refused = true;
+    }
+    return is_refused;
   }
 
   std::string band_excuse(const map::Band& band, std::string& grounds) const {
