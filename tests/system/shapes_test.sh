@@ -97,7 +97,7 @@ one_server() {
   wait_for 'sp-node check-stop 1 >/dev/null'
   create_load
   start_load
-  refused 4 "different drives" sp-template update demo --copies 3
+  refused 5 "different drives" sp-template update demo --copies 3
   sp-template update demo --copies 2 >/dev/null
   at_rest
   same "$(findings | grep -c 'SINGLE-POINT\|MIN-COPIES')" 1 "notes about the shape"
@@ -105,6 +105,8 @@ one_server() {
   [[ $(sp-node check-stop 1 || true) == *"one server"*load* ]] || fail "check-stop does not name the volume in use"
   sp-disk eject 101 >/dev/null
   load_goes_on
+  sp-disk retest 101 >/dev/null
+  at_rest
   cluster stop 1
   cluster start 1
   at_rest
@@ -182,7 +184,7 @@ three_servers() {
   sp-template update demo --copies 3 >/dev/null 2>&1
   at_rest
   copies_are 3 2 || fail "three servers: $(sp-template show demo)"
-  refused 4 "--yes" sp-template update demo --copies 2
+  refused 5 "--yes" sp-template update demo --copies 2
   sp-template update demo --copies 2 --min-copies 1 --yes >/dev/null
   at_rest
   sp-template update demo --copies 3 >/dev/null 2>&1
