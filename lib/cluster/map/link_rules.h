@@ -78,8 +78,8 @@ struct KeptGroup {
 // no group could write. The lowest node number wins a tie.
 //
 // With rooms, a group also loses one end of each link between the rooms that is broken, and all
-// these ends are in one room. Otherwise some sets would give up their copies in one room and some in
-// the other, and no room could go on alone. Between the rooms, the first one wins a tie, however
+// these ends are in one room. Otherwise some sets would give up their copies in one room and some
+// in the other, and no room could go on alone. Between the rooms, the first one wins a tie, however
 // many nodes it has.
 KeptGroup best_group(const Holdings& holdings, const LinkMatrix& links, NodeMask nodes,
                      const GroupPreference& preference);

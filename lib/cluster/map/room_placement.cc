@@ -48,7 +48,7 @@ PlacementResult place_in_rooms(
       whole.all, [&map](const PlacementDisk& disk) { return room_of_disk(map, disk.id).empty(); });
   if (outside != whole.all.end())
     warn(
-        fmt::format("disk {} gets no copies, because its node is in no room: set 'room' in "
+        fmt::format("disk {} gets no copies, because its node is in neither room: set 'room' in "
                     "sp.toml, then run 'sp-node reload'",
                     outside->id));
   result.sets.resize(whole.set_count);

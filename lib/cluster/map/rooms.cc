@@ -76,7 +76,7 @@ std::string why_not_room(const Map& map, NodeId node, std::string_view room) {
   constexpr std::string_view allowed =
       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.";
   if (room.size() >= limits::name_bytes_max || room.find_first_not_of(allowed) != room.npos)
-    return "needs a name for its room of fewer than 200 letters, digits, '_', '-' and '.'";
+    return "needs a room name of fewer than 200 letters, digits, '_', '-' and '.'";
   if (!has_group_in_rooms(map)) return {};
   if (room.empty()) {
     const auto is_there = [node](const auto& disk) { return disk.second.server.node == node; };
@@ -109,7 +109,7 @@ std::string why_not_in_rooms(const Map& map, const Template& row) {
     if (drain_for(map, disk, 0) != Drain::off || map.disks.at(disk).capacity_bytes == 0) continue;
     if (room_of_disk(map, disk).empty())
       return fmt::format(
-          "disk {} is on node {}, which is in no room: set 'room' in its sp.toml, then run "
+          "disk {} is on node {}, which is in neither room: set 'room' in its sp.toml, then run "
           "'sp-node reload'",
           disk, map.disks.at(disk).server.node);
     disks.push_back(disk);

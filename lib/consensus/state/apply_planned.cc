@@ -64,8 +64,8 @@ Status place_drained(Draft& draft, DiskId disk) {
                  who + " cannot be drained: without it the " + std::to_string(group.copies) +
                      " copies of template " + group.template_name +
                      " would not be on different fault sets; add disks of another one" +
-                     (spans_rooms(group.copies) ? " in its room" : "") + " to placement group " +
-                     row.place_all);
+                     (spans_rooms(group.copies) ? " in the same room" : "") +
+                     " to placement group " + row.place_all);
   }
   SP_PROBE(state_disk_drained);
   return {};

@@ -51,7 +51,7 @@ class SimNet {
   // This direction takes longer by so much, and by an exponential draw of this mean.
   void set_extra_delay(const std::string& from, const std::string& to, Duration base,
                        Duration mean);
-  // Each direction between the two nodes takes so much longer. It is no fault, and heal() leaves it.
+  // Each direction between the two nodes takes so much longer. It is no fault: heal() leaves it.
   void set_distance(const std::string& a, const std::string& b, Duration one_way);
   // One bit changes in each send of this direction with this probability, unseen by TCP.
   void set_garbling(const std::string& from, const std::string& to, double probability);

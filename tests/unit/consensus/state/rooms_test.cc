@@ -100,7 +100,7 @@ TEST_CASE("rooms: four copies need the level, two rooms, and one placement group
   world.done(in_room(4, "north"));
   world.refused(template_of(4), Code::refused, "exactly two rooms");
   world.done(in_room(4, ""));
-  world.refused(template_of(4), Code::refused, "disk 40 is on node 4, which is in no room");
+  world.refused(template_of(4), Code::refused, "disk 40 is on node 4, which is in neither room");
   world.done(in_room(4, "west"));
   world.done(map::UpdatePlacementGroup{.name = "few", .add = {10, 20, 30}});
   map::PutTemplate other = template_of(4);
