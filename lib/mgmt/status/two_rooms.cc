@@ -176,7 +176,7 @@ class RoomSetup {
       for (const NodeId voter : room.voters) {
         if (room.with_disks.contains(voter) || !outside_.may_vote.empty()) continue;
         warn(fmt::format("the witness, node {}, is in room {}, so the loss of that room may stop "
-                         "all I/O: move it to a third place, and remove its room from sp.toml",
+                         "all I/O: move it to a third place, and remove 'room' from sp.toml",
                          voter, room.name))
             .of_node(voter);
         return;
