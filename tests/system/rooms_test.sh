@@ -270,10 +270,11 @@ planned_work() {
   at_rest
 }
 
+# The disk stays broken, so this part comes last.
 a_room_and_a_disk() {
   lose west
   goes_on east
-  in_room east sp-disk eject 101 >/dev/null
+  in_room east "$root/examples/local-cluster.sh" break 101 --dir "$dir/cluster" >/dev/null
   await_finding east "critical WRITES-WAIT"
   in_room east sp-template update demo --min-copies 1 >/dev/null
   goes_on east
@@ -284,10 +285,9 @@ a_room_and_a_disk() {
   await_finding east "room west is down, and copies never leave their room"
   echo "  a room and a disk: writes go on with --min-copies 1, and after the healing within the room"
   in_room east sp-disk healing --after 0 >/dev/null
-  cluster stop 1 --only serve
-  cluster start 1
   bring_back west
-  at_rest
+  await_finding east "the copies of disk 101 were rebuilt"
+  goes_on west
 }
 
 parts=(the_link_breaks a_room_is_lost the_second_room_has_the_data the_witness_is_lost the_link_and_the_witness a_room_and_a_voter
