@@ -87,7 +87,7 @@ is_ended() {
 
 names_faults() {
   three_servers
-  echo 0.03 >"$dir/slowed/3sdb.delay"
+  echo 0.15 >"$dir/slowed/3sdb.delay"
   must 2 'nft "table ip wall { chain in { type filter hook input priority 0;
     ip saddr 10.99.0.1 numgen random mod 100 < 2 drop; }; }"'
   prove 1 1

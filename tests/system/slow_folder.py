@@ -27,4 +27,4 @@ class Slow(fusepy.Operations):
         return os.pwrite(fh, data, offset)
 
 
-fusepy.FUSE(Slow(), mount, foreground=True, big_writes=True)
+fusepy.FUSE(Slow(), mount, foreground=True, big_writes=True, direct_io=True)

@@ -27,6 +27,14 @@ struct ListedVolume {
   }
 };
 
+struct ListedAttachment {
+  std::string volume, state;
+  void fields(api::Schema& v) {
+    v("volume", volume);
+    v("state", state);
+  }
+};
+
 struct ListedTemplate {
   std::string name, place_all, place_head, place_tail;
   struct Space {
@@ -55,15 +63,17 @@ struct VolumeUse {
 // A volume of the user may have any name, so only the tag counts.
 Result<VolumeUse> view_volume_use(cli::Remote& remote) {
   SP_TRY(const auto volumes, listed_rows<ListedVolume>(remote, "VolumesList"));
-  SP_TRY(const ClusterUse use, view_use(remote));
+  SP_TRY(const auto attachments, listed_rows<ListedAttachment>(remote, "SpAttachmentsList"));
   VolumeUse found;
   for (const ListedVolume& volume : volumes) {
     if (volume.tags.contains("sp-prove") && volume.name.starts_with("sp-prove-"))
       found.own.insert(volume.name);
   }
-  for (const ClusterUse::Attachment& row : use.attachments)
+  for (const ListedAttachment& row : attachments) {
+    if (row.state == "gone") continue;  // its process was killed
     (found.own.contains(row.volume) ? found.own_attached : found.others_attached)
         .insert(row.volume);
+  }
   return found;
 }
 
