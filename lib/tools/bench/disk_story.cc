@@ -48,7 +48,8 @@ void DiskStory::take_restart(const wire::DiskLog& log) {
   const auto first_lost = std::ranges::find_if(
       confirmed_, [&](const auto& confirmed) { return confirmed.first > log.opened_at; });
   if (first_lost != confirmed_.end()) {
-    const uint64_t lost_ms = std::max(confirmed_.back().second, first_lost->second) - first_lost->second;
+    const uint64_t lost_ms =
+        std::max(confirmed_.back().second, first_lost->second) - first_lost->second;
     note(DiskResult::lost,
          lost_ms == 0
              ? "lost the last writes that it had confirmed"

@@ -63,8 +63,8 @@ void read_link_results(const ProofFacts& facts, ProvenLink& link) {
   while (facts.result(link.file(link.tries + 1) + ".flood") != nullptr) {
     const std::string file = link.file(++link.tries);
     const api::Value flood = iperf_totals(facts, file + ".flood");
-    link.mbit_per_second = std::max(
-        link.mbit_per_second, number_in(flood["sum_received"]["bits_per_second"]) / 1e6);
+    link.mbit_per_second =
+        std::max(link.mbit_per_second, number_in(flood["sum_received"]["bits_per_second"]) / 1e6);
     const api::Value paced = iperf_totals(facts, file + ".paced");
     for (const api::Value& stream : paced["streams"].elements()) {
       const double segments = number_in(stream["sender"]["bytes"]) / segment_bytes;

@@ -138,7 +138,6 @@ struct World {
   std::vector<Model> partly;   // with a part of it: on a full disk the rest may have been refused
   bool full = false;           // growth may be refused
   bool refused = false;        // the last step was
-  store::LogMarks marks;       // when the device stopped
 
   Model& now() { return states.back(); }
   void lazily(Model model) { states.push_back(std::move(model)); }

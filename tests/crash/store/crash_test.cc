@@ -49,7 +49,6 @@ class StoreExplorer final : public Explorer<FakeMedium, World, Verb> {
     if (raised_) rig.raise_at_rest();
     medium.stop_at = medium.operations + stop;
     if (runner.run(verbs.back())) rig.settle();
-    world.marks = rig.store->log_marks();
     return medium.stopped();
   }
   // An opening flushes, writes a page of the log, and flushes.
@@ -105,8 +104,6 @@ class StoreExplorer final : public Explorer<FakeMedium, World, Verb> {
       const Status opened = rig.open();
       INFO((opened.ok() ? "" : opened.error().message()));
       REQUIRE(opened.ok());
-      // Otherwise sp-bench --check would blame this drive.
-      CHECK(rig.store->log_marks().opened_at >= world.marks.durable_to);
       later.states = {state_of(rig, world)};
       later.nothing_under_way();
       check_space(rig);

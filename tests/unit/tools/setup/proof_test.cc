@@ -60,7 +60,8 @@ struct MadeUpProof {
         const MadeUpLink one = link(from, to);
         ++link_runs;
         facts.results[file + ".flood"] = fmt::format(
-            R"({{"start":{{"a":1,"a":1,"end":2}},"end": {{"sum_received":{{"bits_per_second":{:.1f}}}}}}})", one.mbit * 1e6);
+            R"({{"start":{{"a":1,"a":1,"end":2}},"end": {{"sum_received":{{"bits_per_second":{:.1f}}}}}}})",
+            one.mbit * 1e6);
         facts.results[file + ".paced"] = fmt::format(
             R"({{"end":{{"streams":[{{"sender":{{"bytes":9600000,"retransmits":{},"min_rtt":{}}}}}]}}}})",
             one.resent, one.delay_us);
