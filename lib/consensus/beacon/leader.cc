@@ -33,6 +33,7 @@ bool Leader::in_charge() const {
 void Leader::begin() {
   end();
   term_ = consensus_.raft().term();
+  began_ = host_.clock.now();
   // Everybody gets a full time to be heard from here on, but for the last leader: it speaks all the
   // time, and its silence brought us here.
   for (const auto& [id, node] : consensus_.state().map().nodes)

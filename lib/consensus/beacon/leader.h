@@ -279,6 +279,7 @@ class Leader {
   std::optional<io::Instant> healthy_since_;  // while the leader is outside the first side
   io::Instant seat_checked_{INT64_MIN / 2};
   NodeId handed_over_by_ = 0;  // to this leadership; 0: it began with a timeout
+  io::Instant began_;
   std::map<NodeId, NodeWatch> nodes_;
   std::map<NodeId, Service> hosts_;  // that are no nodes, whichever beacon has reported on them
   std::map<ServiceId, io::Instant> lease_end_;

@@ -43,7 +43,7 @@ void Leader::watch_nodes() {
           {{"node", id}});
       watch.proposed = now;
       events_.propose(map::NodeDown{id});
-    } else if (!node.up && !is_out) {
+    } else if (!node.up && !is_out && watch.heard > began_) {
       host_.log.info("a node is heard", {{"node", id}});
       watch.proposed = now;
       events_.propose(map::NodeUp{id});

@@ -278,6 +278,22 @@ TEST_CASE("a silent node is declared down within 1.5 s, and comes back when it t
   REQUIRE(cluster.run_until([&] { return cluster.up_at(leader, s.id) && s.leased(); }, 10s));
 }
 
+TEST_CASE("a node that is down stays down when another beacon leads") {
+  Cluster cluster(5, 9);
+  cluster.form();
+  const NodeId old = cluster.leader();
+  const NodeId dead = other_than(cluster, old);
+  cluster.kill(dead, Death::silent);
+  REQUIRE(cluster.run_until([&] { return !cluster.map(old).nodes.at(dead).up; }, 3s));
+  cluster.kill(old, Death::silent);
+  const auto is_up = [&] {
+    const NodeId leader = cluster.leader();
+    return leader != 0 && cluster.map(leader).nodes.at(dead).up;
+  };
+  CHECK_FALSE(cluster.run_until(is_up, 6s));
+  CHECK_NE(cluster.leader(), 0);
+}
+
 TEST_CASE(
     "the leader dies: another one leads, and the other nodes' services never lose their lease for "
     "long") {
