@@ -13,6 +13,8 @@ constexpr io::Duration ask_after = 8ms;
 constexpr io::Duration ask_pause_max = 128ms;
 constexpr auto redial_after = 50ms;  // without any answer
 constexpr size_t unsaid_max = 16;    // of a path that hangs
+// Fifteen small packets. With more, random loss would hit most probes, and look like outages.
+constexpr size_t small_probe_padding_bytes = 8000;
 
 }  // namespace
 
@@ -62,7 +64,9 @@ void ConnectionImpl::ask_spare_paths(io::Instant now) {
 
 void ConnectionImpl::ask(uint32_t number, io::Instant now, bool is_probe) {
   if (steering_) steering_->note_question(number, now);
-  say_progress(path_of(number), MessageType::path_ask, now.ns, is_probe ? probe_padding_bytes : 0);
+  const bool is_small = steering_ && steering_->is_small(number);
+  const size_t padding_bytes = is_small ? small_probe_padding_bytes : probe_padding_bytes;
+  say_progress(path_of(number), MessageType::path_ask, now.ns, is_probe ? padding_bytes : 0);
 }
 
 void ConnectionImpl::say_progress(Path& path, MessageType type, int64_t asked_ns,

@@ -59,6 +59,7 @@ class Steering {
   void path_ready(uint32_t path);
   void path_ended(uint32_t path, const Error& why);  // Code::stale: another process answers
   void path_damaged(uint32_t path);
+  bool is_small(uint32_t path) { return slot_of(path)->is_small; }
   void note_question(uint32_t path, io::Instant now);
   // Returns the number of segments that were lost since the path's last answer.
   uint32_t take_answer(uint32_t path, const Answer& answer);
