@@ -55,11 +55,11 @@ passes() {
 
 is_refused() {
   three_servers
-  on 2 'echo $$ >user; exec sp-attach mine --socket socket' >/dev/null 2>&1 &
-  wait_for "on 1 sp-attach --list | grep -q mine"
+  on 2 'echo $$ >user; exec sp-attach mine --socket /run/socket' >&2 </dev/null &
+  wait_for "on 1 sp-attach --list | grep mine >/dev/null"
   refused 5 "such as 'mine'" on 1 sp-setup --prove
   must 2 'kill "$(<user)"'
-  wait_for "! on 1 sp-attach --list | grep -q mine"
+  wait_for "! on 1 sp-attach --list | grep mine >/dev/null"
   must 1 sp-setup --prove --dry-run
   said 'would stop these nodes in turn: 1, 2, 3'
   has_left_nothing 1
