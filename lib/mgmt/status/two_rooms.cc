@@ -134,8 +134,13 @@ class RoomSetup {
         uint32_t& least = quickest_us.try_emplace(peer, way.round_trip_us).first->second;
         least = std::min(least, way.round_trip_us);
       }
-      std::erase_if(quickest_us, [](const auto& row) {
-        return std::chrono::microseconds(row.second) < witness_round_trip_max;
+      // If one voter of a room is near, the fault is in the links of the others.
+      std::set<std::string_view> near_rooms;
+      for (const auto& [peer, us] : quickest_us)
+        if (std::chrono::microseconds(us) < witness_round_trip_max)
+          near_rooms.insert(map::room_of_node(map_, peer));
+      std::erase_if(quickest_us, [&](const auto& row) {
+        return near_rooms.contains(map::room_of_node(map_, row.first));
       });
       if (quickest_us.empty()) continue;
       std::vector<NodeId> peers;
