@@ -335,6 +335,10 @@ Result<api::Client*> Remote::client() {
   return &*client_;
 }
 
+void Remote::follow_config() {
+  if (cluster_.load().ok()) client_.reset();
+}
+
 void Remote::use_socket_if_unreachable(const std::string& probe) {
   const auto usual = client();
   const auto loaded = config();

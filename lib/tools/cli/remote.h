@@ -67,6 +67,8 @@ class Remote {
   // Goes on through the socket of this node's management service, if there is one and the GET
   // `probe` finds no active service at the addresses of sp.toml.
   void use_socket_if_unreachable(const std::string& probe);
+  // After a long run: later calls go to the management nodes that sp.toml has by then.
+  void follow_config();
   // Code::invalid with --in: for what needs more of a cluster than its API.
   Status check_own_cluster() const;
 

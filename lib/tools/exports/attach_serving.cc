@@ -179,6 +179,7 @@ int Serving::run(cli::Remote& remote, cli::Reassignment asked, const char* right
   // By force: nothing of this process is left that could confirm. Without it they are free as well.
   cli::let_signals_end();
   asked.force = true;
+  remote.follow_config();
   const auto detached = remote.send(asked.request(client, "detach"));
   return code != cli::exit_done || detached.ok() ? code : remote.failed(detached.error());
 }
