@@ -143,7 +143,7 @@ constexpr std::string_view kinds[] = {
     "SpaceEstInternal;u1=int;u2=int;u3=int",
     "VolumeTemplateDesc;bw='-'|1..;iops='-'|1..;limitType?='total'|'perGiB';name=template;"
     "parentName=''|volume;placeAll=placement;placeHead=placement;placeTail=placement;"
-    "replication='-'|1..3;reuseServer?=bool;size='-'|size",
+    "replication='-'|1..4;reuseServer?=bool;size='-'|size;minCopies?=1..4;minCopiesNext?=1..4",
     "VolumeTemplateSpaceEst;+VolumeTemplateSpaceEstEntry;placeAll=VolumeTemplateSpaceEstEntry;"
     "placeHead=VolumeTemplateSpaceEstEntry;placeTail=VolumeTemplateSpaceEstEntry",
     "VolumeTemplateSpaceEstEntry;capacity=int;free=int;internal=SpaceEstInternal",

@@ -105,6 +105,7 @@ TEST_CASE("two rooms: a witness is too far from a round trip of 100 ms on") {
   TwoRoomsBench bench;
   member::ServiceReport& report = bench.member.report_list.emplace_back();
   report.service = {ServiceKind::beacon, 1, 1};
+  report.node.networks.address = bench.member.row.nodes.at(1).address;
   report.node.networks.ways = {{2, 0, wire::WayState::good, 0, 100, 0},
                                {5, 0, wire::WayState::good, 0, 99'999, 0}};
   CHECK(bench.findings("ROOM-SETUP").empty());
