@@ -56,9 +56,13 @@ refused 5 'a later recording' sp-bench v --check "$work/record"
 jq -e '[.disks[].durable_us] | min > 0' "$work/json" >/dev/null || fail "no time of durable writes: $(cat "$work/json")"
 
 # A signal ends it, in order: the volume is free again.
-sp-bench v --no-verify --time 1h --ramp 0s >"$work/out" 2>&1 & bench=$!
-for _ in $(seq 100); do sp-attach --list --format=tsv --no-header | grep -q . && break; sleep 0.1; done
-sleep 0.5; kill $bench; wait $bench || fail "after a signal: $(cat "$work/out")"
+for pause in 0.5 2 8 30; do # until the signal comes after the load has begun
+  sp-bench v --no-verify --time 1h --ramp 0s >"$work/out" 2>&1 & bench=$!
+  for _ in $(seq 100); do sp-attach --list --format=tsv --no-header | grep -q . && break; sleep 0.1; done
+  sleep "$pause"; kill $bench
+  if wait $bench; then break; fi
+  grep -q "before the ramp was over" "$work/out" || fail "after a signal: $(cat "$work/out")"
+done
 grep -q "^read " "$work/out" || fail "it does not print what it has"
 [ -z "$(sp-attach --list --format=tsv --no-header)" ] || fail "something is still attached"
 echo "bench_test: ok"

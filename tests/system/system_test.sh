@@ -50,6 +50,8 @@ for pid in "${starting[@]}"; do wait "$pid"; done
 for which in a b c; do wait_for "$which sp-node keys --json | jq -e 'all(.state == \"enrolled\")' && $which sp-system card"; done
 b sp-volume create old --size 4M --template demo
 
+b sp-status --acknowledge SINGLE-POINT --for 1d >/dev/null # two servers without a witness
+
 echo "== join"
 refused 3 'passes no calls on' a sp-volume list --in b
 b sp-system card >"$dir/card"
