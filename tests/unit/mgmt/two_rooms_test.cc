@@ -103,6 +103,7 @@ TEST_CASE("two rooms: the witness must vote, and stand in neither room") {
 
 TEST_CASE("two rooms: a witness is too far from a round trip of 100 ms on") {
   TwoRoomsBench bench;
+  for (auto& [id, node] : bench.member.row.nodes) node.address = fmt::format("10.0.0.{}:4700", id);
   member::ServiceReport& report = bench.member.report_list.emplace_back();
   report.service = {ServiceKind::beacon, 1, 1};
   report.node.networks.address = bench.member.row.nodes.at(1).address;
