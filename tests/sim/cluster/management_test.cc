@@ -57,6 +57,8 @@ TEST_CASE("a new volume is not missing for a client whose beacon lags") {
   create("first");
   REQUIRE(visitor.attach("first", map::Rights::read_only).ok());
   REQUIRE(visitor.detach().ok());
+  // No beacon is in charge between the commit of an entry and its effect.
+  REQUIRE(cluster.world.run_until([&] { return cluster.leader() != nullptr; }, 1s));
   // The beacon of the client still shows the first process when the second one starts.
   cluster.world.net().clog(cluster.leader()->ip, cluster.node(cluster.clients.front().node).ip,
                            200ms);
