@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # setup_test.sh: the real jobs of sp-setup let one cluster grow from one server to two rooms.
 # setup_shapes_test.sh runs the other jobs on each shape, and interrupts them.
-# shellcheck disable=SC2016,SC2154 # `on` expands its words; what computers.sh sets
+# shellcheck disable=SC2016,SC2034,SC2154 # `on` expands its words; what computers.sh uses and sets
 set -euo pipefail
 # shellcheck source=tests/system/setup_steps.sh
 . "$(dirname "$0")/setup_steps.sh"
