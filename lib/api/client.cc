@@ -23,6 +23,7 @@ constexpr auto pause_first = 100ms, pause_max = 2000ms;
 constexpr auto patience_first = 1000ms;
 constexpr auto answer_soon = 3000ms;  // else it is asked whether it is still there,
 constexpr int patience_within = 5;    // with so many times the patience
+constexpr auto relay_after = 8s;      // by then a service that hangs has been replaced
 constexpr auto waiting_told_after = 1s;
 constexpr auto trust_within = 500ms;  // the beacon may be writing a new list
 
@@ -85,6 +86,7 @@ struct Client::Round {
   size_t said_by = 0;
   std::map<size_t, Error> failed;  // those that did not
   Clock::duration longest{};       // that an answer took
+  bool asks_for_relay = false;     // the active service is cut off from this computer
 
   size_t count_untrusted() const {
     return std::ranges::count(failed, Code::not_authorised,
@@ -149,14 +151,15 @@ Client::Attempt Client::attempt(size_t index, const Question& question, const Ro
   const bool others = options_.addresses.size() > 1;
   Attempt attempt;
   const std::chrono::milliseconds left = left_until(round.deadline);
-  HttpCall http(options_.transport, address,
-                {.target = std::string(path_prefix) + question.call,
-                 .json = question.json,
-                 .token = options_.token,
-                 .headers = {{rules_header, options_.careful ? careful_rules : driver_rules}},
-                 .connect_within = std::min<std::chrono::milliseconds>(left, 2000ms),
-                 .silence_max = left,
-                 .guards_token = options_.careful});
+  HttpQuestion asked{.target = std::string(path_prefix) + question.call,
+                     .json = question.json,
+                     .token = options_.token,
+                     .headers = {{rules_header, options_.careful ? careful_rules : driver_rules}},
+                     .connect_within = std::min<std::chrono::milliseconds>(left, 2000ms),
+                     .silence_max = left,
+                     .guards_token = options_.careful};
+  if (round.asks_for_relay) asked.headers.emplace(forward_header, "yes");
+  HttpCall http(options_.transport, address, std::move(asked));
   const HttpAnswer answer = [&] {
     std::optional<Watch> watch;
     if (others)
@@ -248,6 +251,11 @@ std::optional<Result<Value>> Client::ask_all(const Question& question, Round& ro
       round.said = attempt.result.error();
       round.said_by = *index;
     }
+    const auto is_named = [&](const auto& absent) {
+      return active.ok() && options_.addresses[absent.first] == *active;
+    };
+    round.asks_for_relay =
+        Clock::now() - round.begun > relay_after && std::ranges::any_of(absent_, is_named);
     // The active one is asked next, unless it was asked just now.
     const auto named = std::find_if(order.begin(), order.end(), [&](size_t other) {
       return active.ok() && options_.addresses[other] == *active;

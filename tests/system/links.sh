@@ -27,6 +27,9 @@ give_letters() {
   local node letters=(F G H I)
   node_of[L]=$(leader_in "$dir/cluster")
   node_of[C]=$node_count
+  for node in $(seq "$storage"); do
+    if at "$node" sp-mgmt --node "$node" --is-active >/dev/null 2>&1; then node_of[M]=$node; fi
+  done
   for node in $(seq "$storage" | grep -vx "${node_of[L]}"); do
     node_of[${letters[0]}]=$node
     letters=("${letters[@]:1}")
@@ -54,6 +57,7 @@ drop() { # FROM>TO[:KIND]
     '') ;;
     server) match+=" tcp dport 4711" ;;
     beacon) match+=" tcp dport 4700" ;;
+    api) match+=" tcp dport 4701" ;;
     jumbo) match+=" ip length > 1500" ;;
     1000) match+=" ip length > 1000" ;;
     *) match+=" ip protocol tcp numgen random mod 100 < ${1:4}" ;;
@@ -112,6 +116,9 @@ until [ -n "$named_after" ] && [ $((SECONDS - began)) -ge "${HOLD:-30}" ]; do
   if names_culprits; then named_after=${named_after:-$((SECONDS - began))}; else named_after=''; fi
 done
 check_blame "$dir/now"
+for letter in $served; do
+  at "${node_of[$letter]}" sp-volume list --node "${node_of[$letter]}" >/dev/null || fail "$row: no command works on $letter"
+done
 [ "$drops" != - ] || check_blame "$dir/findings"
 repair
 kill -INT "${loads[@]}"
