@@ -254,6 +254,11 @@ void find_unreachable(const map::Map& map, const Reports& reports, Findings& fin
   std::map<ServiceId, std::vector<std::string>> by_peer;
   std::map<ServiceId, std::set<NodeId>> nodes_by_peer;
   for (const auto& service : reports) {
+    // The last report of a server outlives it, also when its node is removed.
+    const auto own = map.services.find(service.service);
+    if (service.service.kind == ServiceKind::server &&
+        (own == map.services.end() || !own->second.up))
+      continue;
     for (const ServiceId peer : service.report.unreachable) {
       const auto row = map.services.find(peer);
       if (row == map.services.end() || !row->second.up) continue;
