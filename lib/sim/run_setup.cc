@@ -52,6 +52,20 @@ void shape_work(const Knobs& knobs, WorkloadOptions& work) {
   work.think_mean = milliseconds(knobs[Knob::think_ms]);
 }
 
+void choose_copies(const Knobs& knobs, ClusterSetup& setup) {
+  const int64_t fault_sets = knobs[knobs[Knob::small] % 2 == 1 ? Knob::disks : Knob::nodes];
+  setup.copies = static_cast<uint8_t>(std::min(knobs[Knob::copies], fault_sets));
+  setup.changes_copies = knobs[Knob::copies_ms] != 0;
+  if (knobs[Knob::rooms] != 0) {
+    setup.rooms = true;
+    setup.names_rooms = knobs[Knob::rooms] == 1;
+    if (setup.names_rooms) setup.copies = limits::copies_in_rooms;
+    setup.room_round_trip = std::chrono::microseconds(knobs[Knob::room_us]);
+    setup.witness_round_trip = milliseconds(knobs[Knob::witness_ms]);
+  }
+  setup.min_copies = std::min(static_cast<uint8_t>(knobs[Knob::min_copies]), setup.copies);
+}
+
 }  // namespace
 
 bool is_beyond(const Knobs& knobs) {
@@ -75,17 +89,7 @@ ClusterSetup setup_of(const RunOptions& options, const Knobs& knobs) {
   others -= setup.witness ? 1 : 0;
   setup.disks_per_server = knobs.number(Knob::disks);
   setup.sets = knobs.number(Knob::sets);
-  const int64_t fault_sets = knobs[knobs[Knob::small] % 2 == 1 ? Knob::disks : Knob::nodes];
-  setup.copies = static_cast<uint8_t>(std::min(knobs[Knob::copies], fault_sets));
-  setup.changes_copies = knobs[Knob::copies_ms] != 0;
-  if (knobs[Knob::rooms] != 0) {
-    setup.rooms = true;
-    setup.names_rooms = knobs[Knob::rooms] == 1;
-    if (setup.names_rooms) setup.copies = limits::copies_in_rooms;
-    setup.room_round_trip = std::chrono::microseconds(knobs[Knob::room_us]);
-    setup.witness_round_trip = milliseconds(knobs[Knob::witness_ms]);
-  }
-  setup.min_copies = std::min(static_cast<uint8_t>(knobs[Knob::min_copies]), setup.copies);
+  choose_copies(knobs, setup);
   setup.management = std::min(knobs.number(Knob::management), setup.storage_nodes);
   setup.client_nodes = knobs.number(Knob::client_nodes);
   setup.clients_on_storage = knobs[Knob::on_storage] != 0 || others < setup.client_nodes;

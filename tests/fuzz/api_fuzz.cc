@@ -10,6 +10,7 @@
 #include "api/value.h"
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/outdated_disks.h"
+#include "cluster/map/rooms.h"
 #include "cluster/map/system_rules.h"
 #include "cluster/wire/memory_key_store.h"
 #include "fuzz/parsers.h"
@@ -106,6 +107,11 @@ std::shared_ptr<wire::KeyStore> lose_secret_key(map::Map& map) {
   return node_keys;
 }
 
+void name_rooms(map::Map& map) {
+  map.cluster.feature_level = map::level_of_rooms;
+  for (auto& [id, node] : map.nodes) node.room = id == 1 ? "east" : "west";
+}
+
 void damage_all_logs(map::Map& map) {
   for (auto& [id, disk] : map.disks) {
     disk.up = false;
@@ -133,6 +139,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (input.starts_with("POST SpSecretKeyRecover"))
     options.access.node_keys = lose_secret_key(bench.member.row);
   if (input.starts_with("POST SpOutdatedAccept")) damage_all_logs(bench.member.row);
+  if (input.starts_with("GET SpRoomCheckStop")) name_rooms(bench.member.row);
   if (input.starts_with("POST SpServerForget")) {
     const ServiceId spare{ServiceKind::server, 1, 2};
     bench.member.row.services[spare].id = spare;

@@ -37,7 +37,7 @@ std::vector<cli::NodeConfig> Addition::servers(bool cli::NodeConfig::*preferred)
         (row == nullptr || row->status == "up" || std::ranges::count(layout.nodes, id) != 0))
       found.push_back(node);
   }
-  std::ranges::stable_partition(found, preferred);
+  std::stable_partition(found.begin(), found.end(), preferred);
   return found;
 }
 

@@ -319,6 +319,8 @@ TEST_CASE("templates carry their allocation group, whose number of sets an updat
   world.refused(put_template("list"), Code::invalid, "reserved");
   auto command = put_template("u", 0);
   command.row.copies = 4;
+  world.refused(command, Code::invalid, "feature level 12");
+  command.row.copies = 5;
   world.refused(command, Code::invalid, "1 to 3");
   command.row.copies = 2, command.row.min_copies = 3;
   world.refused(command, Code::invalid, "least number");

@@ -267,6 +267,8 @@ TEST_CASE("the database of version 0.1.0 opens with all its rows") {
                        "ALTER TABLE disk_care DROP COLUMN outdated_in;"
                        "ALTER TABLE disk_care DROP COLUMN outdated_accepted;"
                        "ALTER TABLE cluster DROP COLUMN outages;"
+                       "ALTER TABLE nodes DROP COLUMN room;"
+                       "ALTER TABLE templates DROP COLUMN min_copies_next;"
                        "ALTER TABLE services DROP COLUMN unreachable;"
                        "UPDATE meta SET value = '2' WHERE name = 'schema_version'",
                        nullptr, nullptr, nullptr) == SQLITE_OK);

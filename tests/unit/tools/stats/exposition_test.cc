@@ -76,7 +76,7 @@ constexpr char some_figures[] = R"({"severity":"warning","sets":{"all":8,"readOn
   "networks":{"faults":[{"network":2,"place":"at node 3","state":"down"}]},
   "networkPeers":[{"node":3,"network":2,"state":"down","count":2}],
   "figures":{"findings":[{"code":"DISK-DOWN","severity":"warning","count":2}],
-   "nodes":[{"id":1,"name":"a","faultSet":"rack","up":true,"clockAheadMs":-1500},{"id":2,"name":"b"}],
+   "nodes":[{"id":1,"name":"a","faultSet":"rack","up":true,"clockAheadMs":-1500},{"id":2,"name":"b","room":"east"}],
    "hosts":[{"id":3007,"name":"hv1","address":"10.0.0.9","key":"k","up":true}],
    "services":[{"node":2,"name":"server-1","kind":"server"}],
    "disks":[{"id":101,"node":1,"retired":true,"groups":["ssd"]}]}})";
