@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 
 #include "cluster/map/rooms.h"
 #include "tools/setup/shape.h"
@@ -37,7 +38,7 @@ std::vector<cli::NodeConfig> Addition::servers(bool cli::NodeConfig::*preferred)
         (row == nullptr || row->status == "up" || std::ranges::count(layout.nodes, id) != 0))
       found.push_back(node);
   }
-  std::stable_partition(found.begin(), found.end(), preferred);
+  std::stable_partition(found.begin(), found.end(), std::mem_fn(preferred));
   return found;
 }
 
