@@ -307,7 +307,7 @@ class Raft {
   bool heard_leader_ = false;
   int64_t election_deadline_ns_ = 0;
   int64_t campaign_delay_ns_ = 0;  // is part of the deadline
-  std::vector<NodeId> votes_;  // granted in this campaign, own vote included once durable
+  std::vector<NodeId> votes_;      // granted in this campaign, own vote included once durable
   bool campaign_by_transfer_ = false;
 
   std::map<NodeId, Progress> progress_;

@@ -40,7 +40,7 @@ struct ClusterSetup {
   uint32_t sets = 8;
   uint8_t copies = 3, min_copies = 2;
   bool changes_copies = false;  // an administrator is going to change their number
-  uint32_t coding = 0;  // the k that an administrator is going to ask for; 0: nobody is
+  uint32_t coding = 0;          // the k that an administrator is going to ask for; 0: nobody is
   bool formats_encrypted = false;
   // With these, servers also convert and report their disks. Null: they only open them.
   std::shared_ptr<const disk::Keyring> disk_keys;
