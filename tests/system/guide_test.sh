@@ -354,6 +354,7 @@ run_block 'Two rooms'
 printed 'room west is in maintenance'
 holds web1 tuesday
 
+wait_for '[ "$(open_points)" != secrets ]' # the witness reports by itself that it has none in clear text
 [ -z "$(open_points)" ] || fail "the guide has opened: $(open_points)"
 [ "$blocks_run" -eq "$(wc -l <"$dir/sections")" ] || fail "the guide has blocks after block $blocks_run, which this test does not run"
 echo "all $blocks_run blocks of the guide work"
