@@ -105,7 +105,10 @@ std::map<GroupId, std::set<uint16_t>> stopped_and_unused(const map::Map& map) {
 // What sets that do not serve wait for, as the map tells it.
 class SetTroubles {
  public:
-  explicit SetTroubles(const map::Map& map) : map_(map) {}
+  SetTroubles(const map::Map& map, const Reports& reports) : map_(map) {
+    for (const auto& service : reports)
+      for (const wire::SetReport& set : service.report.sets) overdue_.insert(set.set);
+  }
   void add(const SetState& state) {
     std::set<DiskId> missing;
     for (const DiskId disk : state.set->base)
@@ -118,10 +121,13 @@ class SetTroubles {
         soon = false;
       }
     }
+    // Each new epoch begins with an activation. Its primary knows whether that takes too long.
+    if (soon && !overdue_.contains(state.set->id)) return;
     Troubled& troubled = soon ? soon_ : missing.empty() ? lone_ : waiting_;
     troubled.sets.push_back(state.set->id);
     troubled.disks.merge(missing);
   }
+  size_t count() const { return waiting_.sets.size() + lone_.sets.size() + soon_.sets.size(); }
   void find(Findings& findings) const {
     if (!waiting_.sets.empty())
       offer_loss(say(waiting_, "waits for " + disks_text(waiting_.disks), findings));
@@ -176,6 +182,7 @@ class SetTroubles {
         .of_disks(troubled.disks);
   }
   const map::Map& map_;
+  std::set<SetId> overdue_;
   Troubled waiting_, lone_, soon_;
 };
 
@@ -324,9 +331,9 @@ void advise_on_reads(const map::Map& map, const std::vector<SetId>& below, Findi
 
 void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
               Findings& findings) {
-  uint64_t all = 0, degraded = 0, missed = 0, recovering = 0, migrating = 0, waiting = 0;
+  uint64_t all = 0, degraded = 0, missed = 0, recovering = 0, migrating = 0;
   std::vector<SetId> below;
-  SetTroubles troubles(map);
+  SetTroubles troubles(map, reports);
   const auto unused = stopped_and_unused(map);
   for (const auto& [group, indexes] : unused)
     findings.warn(FindingCode::writes_wait,
@@ -350,7 +357,6 @@ void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t n
     migrating += state.migrating;
     if (unused.contains(id.group)) continue;
     if (state.serves && set.acting.size() < group->second.min_copies) below.push_back(id);
-    waiting += !state.serves;
     if (!state.serves) troubles.add(state);
   }
   json.key("sets")
@@ -359,7 +365,7 @@ void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t n
       .put_number("degraded", degraded)
       .put_number("recovering", recovering);
   json.put_number("migrating", migrating)
-      .put_number("waiting", waiting)
+      .put_number("waiting", troubles.count())
       .put_number("readOnly", below.size())
       .end_object();
   troubles.find(findings);

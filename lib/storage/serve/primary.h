@@ -242,6 +242,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   map::DiskSet row_;
   uint32_t min_copies_;
   const uint64_t begun_at_ = context_.map().index;
+  const io::Instant began_ = context_.now();
   Phase phase_ = Phase::collecting;
   bool superseded_ = false;  // a copy knows a newer epoch
   CopyList copies_;

@@ -8,7 +8,7 @@ namespace sp::serve {
 
 namespace {
 
-constexpr auto told_after = std::chrono::seconds(1);  // younger requests are ordinary traffic
+constexpr auto told_after = std::chrono::seconds(1);  // what is younger is ordinary work
 
 }  // namespace
 
@@ -19,6 +19,7 @@ std::optional<Wait> Primary::wait_to_answer() const {
 }
 
 std::string Primary::waits_for() const {
+  if (phase_ != Phase::active && context_.now() - began_ <= told_after) return "";
   const std::string of_set = set_waits_for();
   if (!of_set.empty() || parked_.empty() || context_.now() - parked_.front().since <= told_after)
     return of_set;

@@ -96,6 +96,22 @@ Status raises_nothing(Case& one, const Shape& shape, const HarmlessLoad& load) {
   return {};
 }
 
+// Each set begins a new epoch, which takes a moment. The status is asked without a pause.
+Status changes_copies_without_alarm(Case& one) {
+  for (const char* change :
+       {R"({"replication":2,"minCopies":1,"dropCopies":true})", R"({"replication":3})"}) {
+    SP_CHECK(one.await_ok());
+    SP_CHECK(one.post("VolumeTemplateUpdate/work", change));
+    const io::Instant end = one.cluster.world.now() + std::chrono::seconds(3);
+    while (one.cluster.world.now() < end) {
+      SP_CHECK(one.wait(std::chrono::milliseconds(2)));
+      SP_TRY(const Health now, one.health());
+      if (now.severity == "critical") return broken(now.text());
+    }
+  }
+  return {};
+}
+
 Status survives_loss_of(Case& one, const Shape& shape, NodeId lost) {
   SP_TRY(const Health before, shape.form(one));
   if (!before.is_ok()) return {};
@@ -124,6 +140,12 @@ TEST_CASE("law 3: a harmless load raises nothing above a note") {
             [&](Case& one) { return raises_nothing(one, shape, load); });
     }
   }
+}
+
+TEST_CASE("law 3: a change of the copies raises nothing critical") {
+  ClusterSetup setup = plain_setup();
+  setup.world.disk.latency_base += std::chrono::milliseconds(10);
+  judge("law 3: a change of the copies", setup, changes_copies_without_alarm);
 }
 
 TEST_CASE("law 3: a cluster that is ok survives the loss of each node") {
