@@ -35,7 +35,7 @@ slow_down() { # computer, names in /dev
     ln -s "$dir/slow/$1$drive" "$dir/$1/dev/$drive"
   done
   must "$1" systemctl start sp-serve@1
-  wait_for "on $1 sp-setup-plan back $1 2>/dev/null"
+  wait_for "on $1 sp-setup-plan back $((($1 - 1) % 3 + 1)) 2>/dev/null" # each cluster has three computers
 }
 three_servers() {
   [ ! -e "$dir/1" ] || return 0
