@@ -16,9 +16,11 @@ namespace {
 constexpr size_t body_inline_bytes_max = 4096;
 constexpr size_t batch_frames_max = 256;
 constexpr size_t batch_bytes_max = size_t{16} << 20;
+// The peer works on one batch while the next is encrypted. Otherwise the two would take turns.
+constexpr size_t encrypted_batch_bytes_max = size_t{60} << 10;
 // Encrypted bytes should still be in the cache when the kernel copies them.
-// So a larger batch is encrypted in slices. With its records' overhead, one fits into 256 KiB.
-constexpr size_t encrypted_batch_bytes_max = size_t{240} << 10;
+// So a large frame is encrypted in slices. With its records' overhead, one fits into 256 KiB.
+constexpr size_t encrypted_slice_bytes = size_t{240} << 10;
 // One receive can take a whole slice. Its clear text is parsed after each record.
 constexpr size_t encrypted_receive_bytes_max = size_t{256} << 10;
 constexpr size_t decrypted_bytes_max = size_t{32} << 10;
@@ -153,7 +155,7 @@ bool Path::fill_batch() {
 }
 
 void Path::send_encrypted_slice() {
-  size_t size = encrypted_batch_bytes_max;
+  size_t size = encrypted_slice_bytes;
   const Status encrypted = tls_->session().encrypt(unencrypted_, memory_->encrypted_out, size);
   for (; !unencrypted_.empty() && unencrypted_[0].size() <= size;
        unencrypted_ = unencrypted_.subspan(1))

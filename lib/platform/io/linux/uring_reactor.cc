@@ -160,6 +160,11 @@ void UringReactor::start_send(KernelOperation& operation, int fd, msghdr& messag
   else
     io_uring_prep_sendmsg(sqe, fd, &message, flags);
   started(sqe, operation, fd);
+  // Its receiver can then work while this thread prepares the sends to others.
+  constexpr size_t leaves_at_once_bytes = 32 << 10;
+  size_t bytes = 0;
+  for (const iovec& part : std::span(message.msg_iov, message.msg_iovlen)) bytes += part.iov_len;
+  if (bytes >= leaves_at_once_bytes) io_uring_submit(&ring_);
 }
 
 void UringReactor::start_accept(KernelOperation& operation, int fd, sockaddr& peer,
