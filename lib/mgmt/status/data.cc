@@ -81,13 +81,32 @@ std::string count_text(size_t count) {
   return fmt::format("{} disk set{}", count, count == 1 ? "" : "s");
 }
 
+// Whether sets stand still. Each new epoch begins with an activation, which counts only if the
+// primary says that it takes too long.
+class Standstills {
+ public:
+  explicit Standstills(const Reports& reports) {
+    for (const auto& service : reports)
+      for (const wire::SetReport& set : service.report.sets) overdue_.insert(set.set);
+  }
+  bool has(const map::Map& map, const SetState& state) const {
+    const SetId id = state.set->id;
+    return !state.serves && (!state.soon || overdue_.contains(id) || map.losses.contains(id));
+  }
+
+ private:
+  std::set<SetId> overdue_;
+};
+
 // The sets that take no writes, of the groups in which none of these holds a volume or snapshot.
-std::map<GroupId, std::set<uint16_t>> stopped_and_unused(const map::Map& map) {
+std::map<GroupId, std::set<uint16_t>> stopped_and_unused(const map::Map& map,
+                                                         const Standstills& standstills) {
   std::map<GroupId, std::set<uint16_t>> stopped;
   for (const auto& [id, set] : map.sets)
     if (const auto group = map.groups.find(id.group);
-        group != map.groups.end() && (set.acting.size() < group->second.min_copies ||
-                                      !state_of(map, set, group->second.copies).serves))
+        group != map.groups.end() &&
+        (set.acting.size() < group->second.min_copies ||
+         standstills.has(map, state_of(map, set, group->second.copies))))
       stopped[id.group].insert(id.index);
   for (auto at = map.volumes.begin(); at != map.volumes.end() && !stopped.empty(); ++at) {
     const map::Volume& volume = at->second;
@@ -105,10 +124,7 @@ std::map<GroupId, std::set<uint16_t>> stopped_and_unused(const map::Map& map) {
 // What sets that do not serve wait for, as the map tells it.
 class SetTroubles {
  public:
-  SetTroubles(const map::Map& map, const Reports& reports) : map_(map) {
-    for (const auto& service : reports)
-      for (const wire::SetReport& set : service.report.sets) overdue_.insert(set.set);
-  }
+  explicit SetTroubles(const map::Map& map) : map_(map) {}
   void add(const SetState& state) {
     std::set<DiskId> missing;
     for (const DiskId disk : state.set->base)
@@ -121,8 +137,6 @@ class SetTroubles {
         soon = false;
       }
     }
-    // Each new epoch begins with an activation. Its primary knows whether that takes too long.
-    if (soon && !overdue_.contains(state.set->id)) return;
     Troubled& troubled = soon ? soon_ : missing.empty() ? lone_ : waiting_;
     troubled.sets.push_back(state.set->id);
     troubled.disks.merge(missing);
@@ -182,7 +196,6 @@ class SetTroubles {
         .of_disks(troubled.disks);
   }
   const map::Map& map_;
-  std::set<SetId> overdue_;
   Troubled waiting_, lone_, soon_;
 };
 
@@ -333,8 +346,9 @@ void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t n
               Findings& findings) {
   uint64_t all = 0, degraded = 0, missed = 0, recovering = 0, migrating = 0;
   std::vector<SetId> below;
-  SetTroubles troubles(map, reports);
-  const auto unused = stopped_and_unused(map);
+  SetTroubles troubles(map);
+  const Standstills standstills(reports);
+  const auto unused = stopped_and_unused(map, standstills);
   for (const auto& [group, indexes] : unused)
     findings.warn(FindingCode::writes_wait,
                   fmt::format("template {}: a new volume would wait for {}; "
@@ -357,7 +371,7 @@ void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t n
     migrating += state.migrating;
     if (unused.contains(id.group)) continue;
     if (state.serves && set.acting.size() < group->second.min_copies) below.push_back(id);
-    if (!state.serves) troubles.add(state);
+    if (standstills.has(map, state)) troubles.add(state);
   }
   json.key("sets")
       .begin_object()

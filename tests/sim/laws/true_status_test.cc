@@ -97,16 +97,17 @@ Status raises_nothing(Case& one, const Shape& shape, const HarmlessLoad& load) {
 }
 
 // Each set begins a new epoch, which takes a moment. The status is asked without a pause.
-Status changes_copies_without_alarm(Case& one) {
+Status changes_copies_without_alarm(Case& one, const std::string& template_name) {
   for (const char* change :
        {R"({"replication":2,"minCopies":1,"dropCopies":true})", R"({"replication":3})"}) {
     SP_CHECK(one.await_ok());
-    SP_CHECK(one.post("VolumeTemplateUpdate/work", change));
+    SP_CHECK(one.post("VolumeTemplateUpdate/" + template_name, change));
     const io::Instant end = one.cluster.world.now() + std::chrono::seconds(3);
     while (one.cluster.world.now() < end) {
       SP_CHECK(one.wait(std::chrono::milliseconds(2)));
       SP_TRY(const Health now, one.health());
-      if (now.severity == "critical") return broken(now.text());
+      if (now.severity == "critical" || now.find("WRITES-WAIT") != nullptr)
+        return broken(now.text());
     }
   }
   return {};
@@ -142,10 +143,15 @@ TEST_CASE("law 3: a harmless load raises nothing above a note") {
   }
 }
 
-TEST_CASE("law 3: a change of the copies raises nothing critical") {
+TEST_CASE("law 3: a change of the copies never says that requests wait") {
   ClusterSetup setup = plain_setup();
   setup.world.disk.latency_base += std::chrono::milliseconds(10);
-  judge("law 3: a change of the copies", setup, changes_copies_without_alarm);
+  judge("law 3: a change of the copies", setup,
+        [](Case& one) { return changes_copies_without_alarm(one, "work"); });
+  judge("law 3: a change of the copies, without volumes", setup, [](Case& one) -> Status {
+    SP_CHECK(one.post("VolumeTemplateCreate", R"({"name":"empty","placeAll":"all","diskSets":8})"));
+    return changes_copies_without_alarm(one, "empty");
+  });
 }
 
 TEST_CASE("law 3: a cluster that is ok survives the loss of each node") {
