@@ -135,7 +135,7 @@ int main(int argc, char** argv) {
   creating.text("--place-all", "GROUP", v.place_all, "Placement group whose disks hold the copies.")
       .required();
   creating.number("--copies", 1, limits::copies_in_rooms, v.copies,
-                  "Number of copies of each block: 1 to 3, or 4 in two rooms (default 3).");
+                  "Number of copies of each block, 1 to 4 (default 3, and 4 across two rooms).");
   creating.number("--disk-sets", 1, limits::sets_per_group_max, v.disk_sets,
                   "Fixed number of disk sets, a power of two (default: grows with the disks).");
   add_policy(creating, v);

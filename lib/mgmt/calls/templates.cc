@@ -48,6 +48,9 @@ void apply_template_settings(const TemplateSettings& settings, const map::Map& m
   place("placeAll", settings.place_all, row.place_all);
   place("placeTail", settings.place_tail.value_or(""), row.place_tail);
   place("placeHead", settings.place_head.value_or(""), row.place_head);
+  if (row.group == 0 && map.placement_groups.contains(row.place_all) &&
+      map::why_not_in_rooms(map, row).empty())
+    row.copies = limits::copies_in_rooms;
   const auto copies = static_cast<uint8_t>(settings.copies.value_or(row.copies));
   std::optional<uint8_t> min_copies;
   if (const auto count = faults.number("minCopies", 1, copies))
@@ -195,6 +198,8 @@ void note_copies(Context& context, const map::Template& before, const map::Templ
         fmt::format("the minimum for a write rises from {} to {} copies when all {} are "
                     "complete; 'sp-status --wait healthy' waits for that",
                     after.min_copies, after.min_copies_next, after.copies));
+  if (map::spans_rooms(before.copies) && !map::spans_rooms(after.copies))
+    context.note("with fewer than four copies, the loss of a room stops the volumes");
   if (after.copies < before.copies && after.copies > 1 && after.min_copies == after.copies)
     context.note(
         fmt::format("writes need all {} copies, so they wait while a server is stopped; "

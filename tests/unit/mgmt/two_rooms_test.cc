@@ -127,7 +127,8 @@ TEST_CASE("two rooms: three copies are a fault across the rooms, and a choice wi
   bench.post("VolumeTemplateCreate", R"({"name":"near","placeAll":"near","replication":2})");
   CHECK(bench.findings("ROOM-SETUP").empty());
   bench.only("SINGLE-POINT", "stops the writes to template near");
-  bench.post("VolumeTemplateCreate", R"({"name":"old","placeAll":"ssd","diskSets":16})");
+  bench.post("VolumeTemplateCreate",
+             R"({"name":"old","placeAll":"ssd","replication":3,"diskSets":16})");
   bench.create("v", R"("template":"old","size":1073741824)");
   bench.complete_recoveries();
   CHECK_NE(bench.why_not_stop("SpRoomCheckStop/west").find("four copies"), std::string::npos);
@@ -139,6 +140,15 @@ TEST_CASE("two rooms: three copies are a fault across the rooms, and a choice wi
   bench.cure(bench.only("ROOM-SETUP", "template old spreads 3 copies over both rooms"),
              "sp-template update old --copies 4");
   CHECK(bench.findings("ROOM-SETUP").empty());
+}
+
+TEST_CASE("two rooms: a new template on the disks of both has four copies") {
+  TwoRoomsBench bench;
+  bench.post("PlacementGroupUpdate/near", R"({"addDisks":[10,11,20,21]})");
+  bench.post("VolumeTemplateCreate", R"({"name":"near","placeAll":"near"})");
+  bench.post("VolumeTemplateCreate", R"({"name":"both","placeAll":"ssd"})");
+  CHECK_EQ(bench.member.row.templates.at("near").copies, 3);
+  CHECK_EQ(bench.member.row.templates.at("both").copies, 4);
 }
 
 TEST_CASE("two rooms: a lost room is one finding") {
