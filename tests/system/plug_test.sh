@@ -66,7 +66,7 @@ record --block 64K
 cut_power 3
 wait_for "grep -q '^silent [0-9]* 301' $file"
 end_recorder KILL
-refused 4 'have not returned: 301' sp-bench "$volume" --check "$file" --timeout 5s
+refused 4 'are not in service: 301' sp-bench "$volume" --check "$file" --timeout 5s
 power_on 3
 check 0 'untested untested kept' ''
 

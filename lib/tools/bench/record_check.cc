@@ -67,7 +67,7 @@ Task<> RecordCheck::hear_disks() {
     }
     if (!unheard.empty()) SP_AWAIT_DONE(io::delay(volume_.host.reactor, ask_again_after));
   }
-  for (const DiskId id : unheard) record_.disks[id].note(DiskResult::offline, "has not returned");
+  for (const DiskId id : unheard) record_.disks[id].note(DiskResult::offline, "is not in service");
 }
 
 Task<Status> RecordCheck::check_objects() {
@@ -115,8 +115,9 @@ Task<Status> RecordCheck::check_object(uint32_t object) {
 
 // A read asks only one copy. A drive may have kept its log, and lost the blocks that it names.
 Task<> RecordCheck::verify_copies(ServiceId server, uint32_t object) {
-  constexpr int tries_max = 5;
-  for (int tries = 0; tries < tries_max; ++tries) {
+  constexpr int tries_min = 5;
+  const io::Clock& clock = volume_.host.clock;
+  for (int tries = 0; tries < tries_min || clock.now() < *asks_again_until_; ++tries) {
     SP_AWAIT_VALUE(const Result<wire::LogsReply> reply, volume_.ask_logs(server, object));
     if (reply.ok()) {
       for (const wire::DiskLog& log : reply->disks) {
@@ -126,6 +127,7 @@ Task<> RecordCheck::verify_copies(ServiceId server, uint32_t object) {
     } else if (std::ranges::count(volume_.servers_up(), server) == 0) {
       break;
     }
+    if (!asks_again_until_) asks_again_until_ = clock.now() + patience_ / 2;
     SP_AWAIT_DONE(io::delay(volume_.host.reactor, ask_again_after));
   }
   for (const DiskId disk : volume_.disks_of(object)) {
@@ -169,14 +171,16 @@ Status RecordCheck::verdict(const Status& reading) const {
   if (faulty_count_ > 0 && offline.empty() && unknown.empty())
     text += "no disk has lost a part of its log: was the volume discarded or reverted?";
   if (faulty_count_ > 0) return Error(Code::damaged, text);
-  if (!reading.ok()) return reading;
   if (!offline.empty())
-    return Error(Code::transient, fmt::format("these disks have not returned: {}. See sp-status, "
-                                              "and check again when they are up",
-                                              fmt::join(offline, ", ")));
+    return Error(Code::transient,
+                 fmt::format("{}these disks are not in service: {}. See sp-status, and check again "
+                             "when they are up",
+                             text, fmt::join(offline, ", ")));
+  if (!reading.ok()) return reading;
   if (!unknown.empty())
     return Error(Code::failed, fmt::format("these disks cannot be judged: {}. See the logs of "
-                                           "their servers, and record again",
+                                           "their servers, and check again. If that "
+                                           "does not help, record again",
                                            fmt::join(unknown, ", ")));
   return {};
 }

@@ -43,6 +43,7 @@ class RecordCheck {
   RecordVolume& volume_;
   Record& record_;
   const io::Duration patience_;
+  std::optional<io::Instant> asks_again_until_;  // one time for all copies that were not verified
   uint64_t next_object_ = 0, faulty_count_ = 0;
   std::vector<FaultyWrite> faulty_;
   bool is_overwritten_ = false;
