@@ -50,9 +50,9 @@ nodeMemoryLeast nodeMemoryMost nodeJournalBytes roomLoss"
   refute_output --partial no-spare
   run sp-plan hardware --nodes 5 --drives 1TB --two-rooms --witness --data 100GB --json
   assert_equal "$(figure '4 copies' '.roomLoss + " " + .diskRebuild')" 'read-write no-spare'
-  run sp-plan hardware --nodes 3 --drives 1TB --two-rooms
+  run sp-plan hardware --nodes 3 --drives 2x1TB --two-rooms
   assert_failure 2
-  assert_output --partial 'each of two rooms needs at least two disks'
+  assert_output --partial 'each of two rooms needs at least two servers'
 }
 
 @test "a file from a spreadsheet gives the plan that options give" {

@@ -28,8 +28,9 @@ Task<Result<bool>> judge_space(Context& context, SpaceCheck check, const Usage* 
   if (usage == nullptr) co_return fits.ok() && !empties_trash;
   if (!fits.ok()) {
     if (fits.error().code() != Code::refused) co_return fits.error();
-    const char* const advice =
+    std::string advice =
         check.may_be_forced ? "; add disks, delete volumes or snapshots, or use force" : "";
+    if (!map.trash.empty()) advice += ". The trash counts too: see 'sp-volume deleted'";
     co_return Error(Code::refused, fits.error().message() + advice).with(check.refusal);
   }
   if (empties_trash)

@@ -110,7 +110,7 @@ std::vector<std::string> Hardware::rooms() const {
 
 Status Hardware::fill_two_rooms() {
   struct Tally {
-    uint64_t bytes = 0, disks = 0, voters = 0;
+    uint64_t bytes = 0, servers = 0, voters = 0;
   };
   std::vector<std::string> names = rooms();
   if (names.size() > 2)
@@ -120,7 +120,8 @@ Status Hardware::fill_two_rooms() {
   std::map<std::string, std::string> room_of_rack;
   const auto count = [&](const Node& node) {
     Tally& tally = tallies[node.room];
-    for (const Disk& disk : node.disks) tally.bytes += disk.capacity_bytes, ++tally.disks;
+    for (const Disk& disk : node.disks) tally.bytes += disk.capacity_bytes;
+    tally.servers += node.disks.empty() ? 0 : 1;
     tally.voters += node.voting ? 1 : 0;
     if (!node.rack.empty() && !node.room.empty()) room_of_rack[node.rack] = node.room;
   };
@@ -135,8 +136,9 @@ Status Hardware::fill_two_rooms() {
     count(node);
   }
   for (const std::string& name : names)
-    if (tallies[name].disks < 2)
-      return Error(Code::invalid, "each of two rooms needs at least two disks; add nodes or racks");
+    if (tallies[name].servers < 2)
+      return Error(Code::invalid,
+                   "each of two rooms needs at least two servers; add nodes or racks");
   if (tallies[""].voters > 0) return {};
   notes.emplace_back("a witness in a third place is assumed");
   return add("new witness", has_racks() ? "witness" : "", {0, 0});

@@ -38,8 +38,10 @@ void classify_link(const ProofFacts& facts, ProvenLink& link) {
   link.has_witness = from_witness || to_witness;
   if (link.has_witness)
     link.kind = from_witness ? "from a witness" : "to a witness";
+  else if (link.from->room != link.to->room)
+    link.kind = "between rooms";
   else
-    link.kind = link.from->room == link.to->room ? "in a room" : "between rooms";
+    link.kind = link.from->room.empty() ? "between servers" : "in a room";
   link.peers = fmt::format("{} {}", link.network, link.kind);
   // A witness may be nearer to one room.
   if (link.has_witness) link.peers += " " + (from_witness ? link.to : link.from)->room;

@@ -90,9 +90,9 @@ Status check_is_unused(cli::Remote& remote) {
   SP_TRY(const VolumeUse use, view_volume_use(remote));
   if (use.others_attached.empty()) return {};
   return Error(Code::refused,
-               fmt::format("--prove floods the links and stops nodes, but {} volumes are attached, "
+               fmt::format("--prove floods the links and stops nodes, but volumes are attached, "
                            "such as '{}'. Detach those of 'sp-attach --list' first",
-                           use.others_attached.size(), *use.others_attached.begin()));
+                           *use.others_attached.begin()));
 }
 
 Result<ProofFacts> view_proof(cli::Remote& remote, const std::string& folder) {

@@ -216,6 +216,8 @@ job_prove() {
   list_computers
   need_admin
   for_all check_prover "${nodes[@]}"
+  sp-status --wait healthy --timeout 1s >/dev/null 2>&1 ||
+    say "sp-status has a warning. The proof fails unless that is cured or acknowledged by its end"
   if [ -n "$dry_run" ]; then
     sp-setup-plan prove plan
     return
