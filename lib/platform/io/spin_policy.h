@@ -10,7 +10,8 @@
 // comes, but a poller waits for its turn. So the policy keeps a balance: a poll that finds an event
 // has saved a wake-up, and a poll that was kept from its core has lost that time. A negative
 // balance pauses polling until time has paid it back. So on full cores, the tries cost a fixed
-// small share of the time.
+// small share of the time. Nor does it poll after long work. A wake-up is little beside that, and
+// the scheduler moves no waiting thread to a core that polls.
 // Pure; times are nanoseconds of one steady clock.
 #pragma once
 #include <algorithm>
@@ -37,6 +38,7 @@ class SpinPolicy {
     if (!waiting_) waiting_since_ns_ = now_ns;
     waiting_ = true;
     if (now_ns < paused_until_ns_) return 0;
+    if (gives_way_ && !answer_due && waiting_since_ns_ - event_at_ns_ > long_work_ns) return 0;
     return answer_due || credit_ns_ >= credit_to_poll_ns ? waiting_since_ns_ + spin_ns_ : 0;
   }
 
@@ -44,6 +46,7 @@ class SpinPolicy {
   void event(int64_t now_ns) {
     if (!waiting_) return;
     waiting_ = false;
+    event_at_ns_ = now_ns;
     const int64_t waited_ns = now_ns - waiting_since_ns_;
     const int64_t missed_ns = waited_ns > spin_ns_ + wake_up_ns ? 3 * event_ns : 0;
     credit_ns_ =
@@ -70,7 +73,7 @@ class SpinPolicy {
   static constexpr int64_t wake_up_ns = 50'000;  // a sleeper sees an event so much later
 
   static constexpr int64_t automatic_spin_ns = 100'000;
-  static constexpr int64_t saved_ns = 20'000;
+  static constexpr int64_t saved_ns = 20'000, long_work_ns = 8 * saved_ns;
   // Time alone earns less than a busy program's turn on a core. Only polls that pay earn more.
   static constexpr int64_t trial_ns = 2'000'000, balance_max_ns = 10'000'000;
   static constexpr int64_t time_per_loss = 400, pause_max_ns = 2'000'000'000;
@@ -79,7 +82,7 @@ class SpinPolicy {
 
   bool gives_way_;
   int64_t spin_ns_;
-  int64_t waiting_since_ns_ = 0;
+  int64_t waiting_since_ns_ = 0, event_at_ns_ = 0;
   bool waiting_ = false;
   int64_t credit_ns_ = 0;
   int64_t balance_ns_ = trial_ns;

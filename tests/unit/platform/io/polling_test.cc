@@ -110,6 +110,17 @@ TEST_CASE("the default keeps polling beside other pollers, and beside short jobs
   CHECK(play_requests(policy, now_ns, shared).polled > 0.97);
 }
 
+TEST_CASE("the default polls after short work, and not after long work") {
+  SpinPolicy policy(spin_automatic);
+  int64_t now_ns = 1;
+  REQUIRE(waits_polled(policy, now_ns, 100, 40us) > 0);
+  now_ns += Duration(60us).count();
+  CHECK(waits_polled(policy, now_ns, 1, 40us) == 1);
+  now_ns += Duration(400us).count();
+  CHECK(waits_polled(policy, now_ns, 1, 40us) == 0);
+  CHECK(waits_polled(policy, now_ns, 1, 40us) == 1);
+}
+
 TEST_CASE("a time to poll for that was given holds on full cores too") {
   SpinPolicy policy(100us);
   int64_t now_ns = 1, polls = 0;
