@@ -90,6 +90,16 @@ class Photographer final : public Actor {
   }
   // It was upgraded with its node: the process is started anew.
   bool is_older() const { return versions_ != cluster_.standalone_options(node_).versions; }
+  // The level was raised while it had no beacon. The cluster refuses it, so its map stands still.
+  bool is_locked_out() const {
+    const map::Map* const newest = cluster_.newest_map();
+    return newest != nullptr && newest->cluster.feature_level > versions_.feature_level_newest;
+  }
+  Task<> join_again() {
+    const uint64_t index = map().index;
+    join();
+    while (map().index < index) SP_AWAIT_DONE(delay(try_again));
+  }
 
   void fail(const std::string& why) {
     if (failure_.empty()) failure_ = why;
@@ -238,6 +248,7 @@ class Photographer final : public Actor {
       SP_AWAIT_VALUE(const auto answer, call_api(cluster_, call));
       if (!answer.ok()) doing_ = call.path + ": " + answer.text;
       SP_AWAIT_DONE(delay(answer.ok() ? look_again : try_again));
+      if (is_locked_out()) SP_AWAIT_DONE(join_again());
     }
   }
   Task<> remove(VolumeId volume) {
