@@ -41,6 +41,7 @@ void add_policy(cli::Options& verb, Values& v) {
               "Writes wait while fewer than this many copies are in sync (default 2).");
   verb.room("--size", v.size, "Default size of new volumes.");
   v.limits.add(verb, "of each volume");
+  v.limits.add_fine(verb);
   v.limits.add_kinds(verb);
   v.erasure.add(verb);
 }

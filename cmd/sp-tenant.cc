@@ -30,6 +30,8 @@ cli::Options& with_settings(cli::Options& verb, cli::TenantValues& v) {
             "The NVMe/TCP and iSCSI hosts that it may export to, or 'none' (default).");
   verb.text("--images", "LIST", v.images,
             "Snapshots without a tenant that it may clone, or 'none' (default).");
+  v.limits.add(verb, "of all its volumes together");
+  v.limits.add_fine(verb);
   return verb.choice("--set-limits", {"yes", "no"}, v.set_limits,
                      "Whether it may set the I/O limits of its volumes (default no).");
 }

@@ -22,7 +22,7 @@ namespace {
 struct Values {
   std::string name, name_new;
   api::VolumeCreate create;
-  std::chrono::milliseconds delete_after{0};
+  std::chrono::milliseconds delete_after{0}, limits_for{-1};
   cli::VolumeOptions options;
   cli::SpaceValues space;
   cli::PlaceValues place;
@@ -48,8 +48,9 @@ int create(cli::Remote& remote, const Values& v) {
 }
 
 int update(cli::Remote& remote, const Values& v) {
-  const api::VolumeUpdate request{
+  api::VolumeUpdate request{
       .volume = v.name, .limits = v.options.limits.wish(), .tags = v.options.parsed_tags()};
+  if (v.limits_for.count() >= 0) request.limits_for_s = v.limits_for.count() / 1000;
   return remote.everywhere().change(request, fmt::format("volume {} updated", v.name));
 }
 
@@ -107,6 +108,10 @@ int main(int argc, char** argv) {
   });
   auto& updating = verb("update", "Change the I/O limits and tags of a volume.");
   v.options.add(updating);
+  updating
+      .duration("--for", v.limits_for,
+                "The given limits end by themselves after this time. 0 ends such limits now.")
+      .check([&] { return cli::check_seconds("--for", v.limits_for, map::temporary_s_max); });
   updating.run([&] { return update(remote, v); });
   auto& freezing = verb("freeze", "Turn a detached volume into a snapshot of the same name.");
   freezing.duration("--delete-after", v.delete_after,

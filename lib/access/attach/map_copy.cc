@@ -1,5 +1,7 @@
 #include "access/attach/map_copy.h"
 
+#include "cluster/map/limit_rules.h"
+
 namespace sp::attach {
 
 MapCopy::Update MapCopy::update(const member::View& from, const std::vector<map::Change>* changes,
@@ -26,8 +28,11 @@ MapCopy::Update MapCopy::update(const member::View& from, const std::vector<map:
     }
   }
   for (const VolumeId id : volumes) {
-    if (const auto row = map.volumes.find(id); row != map.volumes.end())
+    if (const auto row = map.volumes.find(id); row != map.volumes.end()) {
       update.rows.volumes[id] = row->second;
+      if (const map::Tenant* const tenant = map::limited_tenant_of(map, row->second))
+        update.rows.tenants.try_emplace(tenant->name, *tenant);
+    }
     if (const map::Attachment* const row = map.attachment(id, client))
       update.rows.attachments[{id, client}] = *row;
     if (const auto row = map.forwards.find({id, client}); row != map.forwards.end())
@@ -49,6 +54,7 @@ void MapCopy::apply(Update update) {
   map_.index = update.rows.index;
   map_.cluster = update.rows.cluster;
   map_.volumes = std::move(update.rows.volumes);
+  map_.tenants = std::move(update.rows.tenants);
   map_.attachments = std::move(update.rows.attachments);
   map_.forwards = std::move(update.rows.forwards);
 }

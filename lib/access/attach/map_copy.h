@@ -1,6 +1,6 @@
 // MapCopy: the part of the map that the volumes of one thread need. It has the servers, the disks
-// and the disk sets, and only its own volumes and their attachments. Thread rule: one thread; an
-// Update is a plain value that the thread with the Member creates.
+// and the disk sets, and only its own volumes, their attachments and their limited tenants. Thread
+// rule: one thread; an Update is a plain value that the thread with the Member creates.
 #pragma once
 #include <optional>
 #include <set>

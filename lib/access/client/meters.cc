@@ -1,9 +1,24 @@
 #include "access/client/meters.h"
 
 #include "access/client/volume_handle.h"
+#include "cluster/map/machine_tags.h"
 #include "cluster/wire/networks.h"
 
 namespace sp::client {
+
+namespace {
+
+void put_names(meter::Snapshot::Volume& volume, const map::Volume& row) {
+  volume.name = row.name;
+  volume.figures.tenant.set(row.tenant);
+  const auto value_of = [&row](std::string_view key) {
+    const auto tag = row.tags.find(std::string(key));
+    return tag == row.tags.end() ? std::string_view() : std::string_view(tag->second);
+  };
+  volume.figures.machine.set(map::machine_label(map::usual_machine_groups, value_of));
+}
+
+}  // namespace
 
 Meter& Meters::open(VolumeId volume, const VolumeHandle& handle) {
   const io::Instant now = clock_.now();
@@ -71,7 +86,9 @@ void Meters::describe(const map::Map& map, meter::Snapshot& snapshot) const {
     if (meter.handles.empty()) continue;
     volume.figures.is_open = 1;
     if (const auto row = map.volumes.find(id); row != map.volumes.end())
-      volume.name = row->second.name;
+      put_names(volume, row->second);
+    volume.figures.limits.rates = meter.handles.back()->throttle().rates();
+    volume.figures.tenant_limits.rates = meter.handles.back()->throttle().tenant_rates();
     for (const VolumeHandle* const handle : meter.handles) {
       const uint64_t open = handle->operations_open();
       if (open == 0) continue;

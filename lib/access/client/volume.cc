@@ -90,17 +90,6 @@ const VolumeImpl::VolumeRow& VolumeImpl::volume() const {
 
 uint64_t VolumeImpl::size_bytes() const { return volume().size_bytes; }
 
-// Limits are meant for hosts. A backup reads a snapshot and fills a work volume, which have only
-// inherited theirs, and the backups of other volumes wait behind it.
-map::Limits VolumeImpl::limits() const {
-  const map::Map& map = member_->map();
-  const auto row = map.volumes.find(options_.volume);
-  if (row == map.volumes.end()) return {};
-  const bool is_backup = options_.writer != Writer::host &&
-                         (map::is_snapshot(map, row->first) || map::is_work_volume(row->second));
-  return is_backup ? map::Limits{} : row->second.limits.for_size(row->second.size_bytes);
-}
-
 void VolumeImpl::read(uint64_t offset, MutableBytes into, Done done) {
   ++counters_.reads;
   start({Kind::read, offset, into, {}, std::move(done)}, into.size());

@@ -1,18 +1,21 @@
 // VolumeHandle: what the owner of an attached volume holds. It lets operations begin no faster than
-// the volume's limits say, in the order in which they were given, and hands them to the engine,
+// the limits of the volume and of its tenant say (throttle.h), and hands them to the engine,
 // which is shared with the completions that are on their way, and finds itself closed when the
-// handle is gone. Limits hold for this attachment, from the moment that the map has them. Reads,
+// handle is gone. Limits hold from the moment that the map has them. Reads,
 // writes and discards count as one operation each, of whatever size; discards count no bytes,
-// flushes and look-ups nothing. urgency.h has the exception to the order. Thread rule: one reactor.
+// flushes and look-ups nothing. Writes and discards keep their order, except as urgency.h says.
+// Thread rule: one reactor.
 #pragma once
+#include <array>
 #include <deque>
 #include <memory>
 #include <vector>
 
-#include "access/client/limiter.h"
+#include "access/client/throttle.h"
 #include "access/client/urgency.h"
 #include "access/client/volume.h"
 #include "access/client/withdrawal.h"
+#include "platform/base/lifetime.h"
 
 namespace sp::client {
 
@@ -44,6 +47,7 @@ class VolumeHandle final : public Volume, public Urgency, public Withdrawal {
   void detaching() override;
   VolumeCounters counters() const override;
   uint64_t operations_open() const;  // reads, writes and discards, also those held back
+  const Throttle& throttle() const { return throttle_; }
   void add_requests(wire::RequestNews& news) const;
   std::string waits_for() const override;
   void on_fenced(Callback<void()> fenced) override;
@@ -69,20 +73,31 @@ class VolumeHandle final : public Volume, public Urgency, public Withdrawal {
     bool takes(const Call& call) const;
   };
   std::vector<UrgentRange>::iterator find_urgent(uint64_t offset, uint64_t size);
-  size_t held_count() const { return held_.size() + urgent_.size(); }
+  struct Lane {
+    Throttle::Lane name;
+    std::deque<Call> calls{};
+    Throttle::Wait last_wait{};  // of its first call
+    Throttle::Operation first() const;
+  };
+  Lane& lane(Throttle::Lane name) { return lanes_[name]; }
+  size_t held_count() const;
+  bool follow_limits();  // false: they are the same as before
   void take(Call call);
   void begin(Call call);
-  void begin_first(std::deque<Call>& queue);
-  void let_go();
+  void begin_first(Lane& lane, io::Instant now);
+  void report(const TenantDebt::Report& charge, io::Instant now);
+  Lane* find_free_lane(io::Instant now);
+  void let_go(io::Instant now);
 
   io::Host& host_;
   std::shared_ptr<VolumeImpl> engine_;
-  map::Limits limits_;
-  Limiter limiter_;         // all operations pay here, and `held_` waits for it
-  Limiter urgent_limiter_;  // `urgent_` waits only for this one
-  std::deque<Call> held_, urgent_;
+  Throttle throttle_;
+  std::array<Lane, Throttle::lane_count> lanes_{
+      {{Throttle::urgent}, {Throttle::small_reads}, {Throttle::large_reads}, {Throttle::changes}}};
   std::vector<UrgentRange> urgent_ranges_;
+  std::vector<uint64_t> open_charges_;  // their ids
   io::Timer timer_;
+  Lifetime lifetime_;
 };
 
 }  // namespace sp::client

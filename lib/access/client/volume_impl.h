@@ -19,6 +19,7 @@
 #include "access/client/permits.h"
 #include "access/client/room_queue.h"
 #include "access/client/servers.h"
+#include "access/client/throttle.h"
 #include "access/client/volume.h"
 #include "access/client/withdrawal.h"
 #include "cluster/map/striping.h"
@@ -33,7 +34,10 @@ class VolumeImpl final : public Volume, public std::enable_shared_from_this<Volu
 
   uint64_t size_bytes() const override;
   bool read_only() const override { return options_.read_only; }
-  map::Limits limits() const;  // as the map has them; for its owner to keep (volume_handle.h)
+  // volume_limits.cc. The owner keeps the limits (volume_handle.h).
+  std::pair<map::Rates, map::Rates> rates() const;  // of the volume, and of its tenant
+  bool charge_tenant(const map::Gauges& amounts, Servers::Reply reply);  // false: nobody to ask
+  void count_wait(const Throttle::Wait& reason, io::Duration length);
   bool fenced() const { return fenced_; }
   void read(uint64_t offset, MutableBytes into, Done done) override;
   void write(uint64_t offset, Bytes from, Done done) override;

@@ -23,10 +23,10 @@ void VolumeHandle::withdraw(const Abandoned& abandoned) {
     return call.kind == Call::Kind::read ? abandoned.reads.contains(call.into.data())
                                          : abandoned.has_change(call.offset, call.size);
   };
-  for (std::deque<Call>* const queue : {&held_, &urgent_}) {
-    for (Call& call : *queue)
+  for (Lane& one : lanes_) {
+    for (Call& call : one.calls)
       if (is_meant(call)) engine_->end_as_withdrawn(std::move(call.done));
-    std::erase_if(*queue, is_meant);
+    std::erase_if(one.calls, is_meant);
   }
   engine_->withdraw(abandoned);
 }

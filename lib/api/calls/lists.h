@@ -3,6 +3,7 @@
 // list never looks like a list of deleted volumes.
 #pragma once
 #include "api/call.h"
+#include "cluster/map/io_limits.h"
 
 namespace sp::api {
 
@@ -18,6 +19,7 @@ struct ListedVolume {
   bool older_than_loss = false, stands_on_loss = false;
   std::string tenant{};
   uint32_t tenant_generation = 0;
+  map::FineLimits fine_limits{};
   void fields(Schema& v) {
     v("visibleVolumeId", id);
     v("name", name);
@@ -35,6 +37,8 @@ struct ListedVolume {
     v("standsOnLoss", stands_on_loss, as::optional);
     v("tenant", tenant, as::optional);
     v("tenantGeneration", tenant_generation, as::optional);
+    for (size_t which = map::FineLimits::first_limit; which < map::limit::count; ++which)
+      v(map::limit_kinds[which].member, fine_limits[which], as::optional);
   }
 };
 

@@ -1,6 +1,6 @@
 // The calls about tenants (sp-tenant(8)) and tokens (sp-token(8)).
 #pragma once
-#include "api/call.h"
+#include "api/calls/volume_members.h"
 #include "cluster/map/owner.h"
 
 namespace sp::api {
@@ -25,6 +25,7 @@ struct TenantSettings {
   std::optional<uint32_t> generation{};
   std::optional<std::vector<std::string>> hosts{}, images{};
   Restriction<std::vector<NodeId>> nodes{};
+  LimitsWish limits{};
   void fields(Schema& v) {
     v("prefix", prefix);
     max_bytes.declare(v, "maxBytes", "-", as::range(0, map::no_quota));
@@ -39,6 +40,7 @@ struct TenantSettings {
     v("hosts", hosts, as::texts(list_max));
     v("images", images, as::local | as::texts(list_max));
     nodes.declare(v, "nodes", "all", as::ids(map::host_number_last));
+    limits.tenant_fields(v);
   }
 };
 

@@ -1,6 +1,7 @@
 // Members that several calls about volumes, snapshots and templates have.
 #pragma once
 #include "api/call.h"
+#include "cluster/map/io_limits.h"
 
 namespace sp::api {
 
@@ -52,32 +53,25 @@ struct LimitsWish {
   std::optional<Fields::Limit> iops{}, bandwidth{};  // 0: unlimited
   std::optional<uint32_t> guaranteed_iops{};
   std::optional<std::string> type{};  // "total" or "perGiB"
-  void fields(Schema& v) {
-    v("iops", iops, as::io_limit);
-    v("bw", bandwidth, as::io_limit);
-    v("guaranteedIops", guaranteed_iops, as::io_limit | as::range(0, map::guaranteed_iops_max));
-    v.check(on({}).iops <= UINT32_MAX,
-            "iops: at most 4294967295, with a fraction 4294967; or \"-\" for unlimited");
-    v.check(on({}).bytes_per_second <= map::bytes_per_second_max,
-            "bw: at most 1 EiB a second, or \"-\" for unlimited");
-    v("limitType", type, as::io_limit);
-    v.check(!type || type == "total" || type == "perGiB", "limitType: \"total\" or \"perGiB\"");
-  }
-  bool empty() const { return !iops && !bandwidth && !guaranteed_iops && !type; }
+  std::array<std::optional<Fields::Limit>, map::FineLimits().values.size()> fine{};
 
-  // A limit that is not given stays as before. It is lifted if the type changes.
-  map::Limits on(const map::Limits& before) const {
-    const bool per_gib = type ? type == "perGiB" : before.per_gib;
-    map::Limits after = per_gib == before.per_gib ? before : map::Limits{.per_gib = per_gib};
-    after.guaranteed_iops = guaranteed_iops.value_or(before.guaranteed_iops);
-    if (iops) {
-      after.iops_in_thousandths = iops->thousandths != 0;
-      after.iops = after.iops_in_thousandths ? iops->whole * 1000 + iops->thousandths : iops->whole;
-    }
-    if (bandwidth)
-      after.bytes_per_second = bandwidth->whole + (bandwidth->thousandths != 0 ? 1 : 0);
-    return after;
+  // By the number in map::limit.
+  std::optional<Fields::Limit>& operator[](size_t which) {
+    if (which >= map::FineLimits::first_limit) return fine[which - map::FineLimits::first_limit];
+    return which == map::limit::iops ? iops : bandwidth;
   }
+  void fields(Schema& v);
+  void pace_fields(Schema& v);    // a move has no fine limits
+  void tenant_fields(Schema& v);  // a tenant has no type and no guarantee
+  bool has_rates() const;
+  bool empty() const { return !has_rates() && !guaranteed_iops && !type; }
+
+  // A limit that is not given stays as before. It is lifted if the type changes. A burst is lifted
+  // if it has no effect any more.
+  map::Limits on(const map::Limits& before) const;
+  map::Rates on_rates(const map::Rates& before) const;
+  // Code::invalid if a burst was asked for, and the outcome of on() does not have it.
+  Status check_bursts(const map::Limits& after) const;
 };
 
 inline constexpr uint64_t delete_date_s_max = uint64_t{1} << 40;

@@ -54,6 +54,7 @@ struct VolumeUpdate {
   LimitsWish limits{};
   Schema::Tags tags{};  // an empty value deletes its tag
   bool force = false;
+  std::optional<uint32_t> limits_for_s{};  // `limits` are temporary; 0 ends those
   void fields(Schema& v) {
     v.path(volume);
     // Drivers remove the name, and use the id from then on.
@@ -65,6 +66,11 @@ struct VolumeUpdate {
     v("sizeAdd", size_add, as::size);
     v.check(!size || !size_add, "size and sizeAdd exclude each other");
     limits.fields(v);
+    v("limitsFor", limits_for_s, as::io_limit | as::range(0, map::temporary_s_max));
+    v.check(!limits_for_s || (!limits.type && !limits.guaranteed_iops),
+            "limitsFor: temporary limits are for the whole volume, and have no guarantee");
+    v.check(!limits_for_s || (*limits_for_s != 0) == limits.has_rates(),
+            "limitsFor: give a time together with limits, or 0 alone to end temporary limits");
     v("tags", tags, as::optional | as::tags);
     v("force", force, as::optional | as::skips_space_check);
   }
@@ -126,7 +132,7 @@ struct SpVolumeMove {
     else
       placement.fields(v);
     v.check(to_member || !placement.empty(), "template is missing");
-    pace.fields(v);
+    pace.pace_fields(v);
     if (!to_member) v("force", force, as::optional);
     if (to_member || v.reader() == nullptr) options.fields(v);
   }
@@ -149,7 +155,7 @@ struct VolumeRebase {
   void fields(Schema& v) {
     v.path(volume);
     v("parentName", parent, as::optional | as::source);
-    pace.fields(v);
+    pace.pace_fields(v);
     v("force", force, as::optional | as::skips_space_check);
   }
 };

@@ -8,8 +8,8 @@
 #include <map>
 #include <optional>
 
-#include "access/client/limiter.h"
 #include "api/errors.h"
+#include "cluster/meter/limiter.h"
 #include "platform/base/buffer.h"
 #include "platform/base/units.h"
 
@@ -85,11 +85,12 @@ struct Link::State : std::enable_shared_from_this<State> {
     };
   }
   // For how long a direction has to wait before these bytes.
-  io::Duration pay(client::Limiter& limiter, size_t size) const {
-    if (limits.bytes_per_second == 0) return {};
+  io::Duration pay(meter::Limiter& limiter, size_t size) const {
+    if (bytes_per_second == 0) return {};
     const io::Instant now = host.clock.now();
-    limiter.begin(limits, size, now);
-    return limiter.free_at(limits) - now;
+    limiter.set({{0, bytes_per_second}}, now);
+    limiter.pay(map::limit::bytes, size, now);
+    return limiter.free_at(map::limit::bytes) - now;
   }
 
   void look_at_time() {
@@ -225,7 +226,7 @@ struct Link::State : std::enable_shared_from_this<State> {
   // Under a bound in pieces of a twentieth of a second.
   void write_some() {
     if (mute || written == being_written.size()) return write_all();
-    const size_t most = limits.bytes_per_second == 0 ? SIZE_MAX : limits.bytes_per_second / 20;
+    const size_t most = bytes_per_second == 0 ? SIZE_MAX : bytes_per_second / 20;
     const Bytes piece = as_bytes(std::string_view(being_written).substr(written, most));
     written += piece.size();
     pipes.out->write(piece, {}, kept([this, size = piece.size()](const Status& status) {
@@ -283,8 +284,8 @@ struct Link::State : std::enable_shared_from_this<State> {
   io::Timer watch, read_pause, write_pause;
   io::Duration patience = link_patience;
   io::Instant moved_at, busy_at;
-  map::Limits limits;
-  client::Limiter read_limiter, write_limiter;
+  uint64_t bytes_per_second = 0;  // 0: no limit
+  meter::Limiter read_limiter, write_limiter;
   std::optional<Error> closed;
   bool reading = false, writing = false, mute = false;
   std::string_view kind;  // of the frame that is being read
@@ -370,9 +371,7 @@ Link::~Link() {
   state_->close(Error(Code::closed, "the link was closed"));
 }
 
-void Link::set_bandwidth(uint64_t bytes_per_second) {
-  state_->limits.bytes_per_second = bytes_per_second;
-}
+void Link::set_bandwidth(uint64_t bytes_per_second) { state_->bytes_per_second = bytes_per_second; }
 
 void Link::set_patience(io::Duration patience) {
   state_->patience = patience;

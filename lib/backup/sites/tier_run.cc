@@ -22,13 +22,18 @@ VolumeId id_of_row(const care::Row& row) { return static_cast<VolumeId>(row.seri
 
 Error point_has_changed() { return {Code::stale, "the point has changed meanwhile"}; }
 
-api::LimitsWish wish_for(const map::Limits& limits) {
+api::LimitsWish wish_for(const map::Limits& limits, const map::Limits& before) {
   const uint64_t divisor = limits.iops_in_thousandths ? 1000 : 1;
-  return {.iops = api::Fields::Limit{limits.iops / divisor,
-                                     static_cast<uint32_t>(limits.iops % divisor)},
-          .bandwidth = api::Fields::Limit{limits.bytes_per_second},
-          .guaranteed_iops = limits.guaranteed_iops,
-          .type = limits.per_gib ? "perGiB" : "total"};
+  api::LimitsWish wish{.iops = api::Fields::Limit{limits.iops / divisor,
+                                                  static_cast<uint32_t>(limits.iops % divisor)},
+                       .bandwidth = api::Fields::Limit{limits.bytes_per_second},
+                       .guaranteed_iops = limits.guaranteed_iops,
+                       .type = limits.per_gib ? "perGiB" : "total"};
+  // A service of the previous release refuses members that it does not know.
+  for (size_t i = 0; i < wish.fine.size(); ++i)
+    if (limits.fine.values[i] != before.fine.values[i] || limits.fine.values[i] != 0)
+      wish.fine[i] = api::Fields::Limit{limits.fine.values[i]};
+  return wish;
 }
 
 class TierRun {
@@ -142,7 +147,7 @@ Task<Status> TierRun::make_like(VolumeId copy, care::Row original, map::Limits l
       if (!wanted.contains(key)) update.tags[key] = "";
     for (const auto& [key, value] : wanted)
       if (api::tag_of(*row, key) != value) update.tags[key] = value;
-    if (row->limits != limits) update.limits = wish_for(limits);
+    if (row->limits != limits) update.limits = wish_for(limits, row->limits);
     const bool has_tenant = row->tenant == original.tenant.name;
     if (!update.tags.empty() || !update.limits.empty()) SP_AWAIT_CHECK(home_.change(update));
     if (has_tenant) break;

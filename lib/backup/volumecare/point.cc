@@ -7,6 +7,7 @@
 
 #include "api/template_tag.h"
 #include "backup/volumecare/freezing.h"
+#include "cluster/map/machine_tags.h"
 #include "platform/base/planted.h"
 #include "platform/base/units.h"
 
@@ -16,16 +17,6 @@ namespace {
 
 constexpr std::string_view lone_volume = "volume=";
 constexpr uint64_t time_s_max = 253'402'300'799;  // the end of the year 9999
-
-std::vector<std::string> split_at(std::string_view text, char between) {
-  std::vector<std::string> parts;
-  while (!text.empty()) {
-    const size_t end = std::min(text.find(between), text.size());
-    if (end != 0) parts.emplace_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
-  return parts;
-}
 
 int64_t seconds_in(std::string_view text) {
   const auto number = parse_number(text, time_s_max);
@@ -128,6 +119,13 @@ const std::vector<std::string>& row_members() {
                                                    "bw",
                                                    "limitType",
                                                    "guaranteedIops",
+                                                   "readIops",
+                                                   "writeIops",
+                                                   "readBw",
+                                                   "writeBw",
+                                                   "burstIops",
+                                                   "burstBw",
+                                                   "burstSeconds",
                                                    "olderThanLoss",
                                                    "standsOnLoss",
                                                    "tenant",
@@ -136,12 +134,17 @@ const std::vector<std::string>& row_members() {
 }
 
 std::string limits_text(std::string_view iops, std::string_view bytes, std::string_view type,
-                        std::string_view guaranteed) {
+                        std::string_view guaranteed, const map::FineLimits& fine) {
   const auto number = [](std::string_view text) {
     return std::string(text.empty() || text == "-" ? "0" : text);
   };
-  if (number(iops) == "0" && number(bytes) == "0" && number(guaranteed) == "0") return "";
-  return number(iops) + ":" + number(bytes) + ":" + std::string(type) + ":" + number(guaranteed);
+  if (number(iops) == "0" && number(bytes) == "0" && number(guaranteed) == "0" && fine.empty())
+    return "";
+  std::string text =
+      number(iops) + ":" + number(bytes) + ":" + std::string(type) + ":" + number(guaranteed);
+  if (fine.empty()) return text;
+  for (const uint64_t value : fine.values) text += ":" + std::to_string(value);
+  return text;
 }
 
 std::string_view key_of(const Row& volume) {
@@ -175,15 +178,9 @@ uint64_t order_of(const Row& snapshot) {
 }
 
 std::string entity_of(const Row& volume, const std::vector<std::string>& groups) {
-  for (const std::string& group : groups) {
-    if (volume.tag(std::string_view(group).substr(0, group.find('+'))).empty()) continue;
-    std::string entity;
-    for (const std::string& key : split_at(group, '+'))
-      if (const std::string_view value = volume.tag(key); !value.empty())
-        entity.append(entity.empty() ? "" : "+").append(key).append("=").append(value);
-    return entity;
-  }
-  return std::string(lone_volume).append(key_of(volume));
+  const std::string label =
+      map::machine_label(groups, [&volume](std::string_view key) { return volume.tag(key); });
+  return label.empty() ? std::string(lone_volume).append(key_of(volume)) : label;
 }
 
 bool is_machine(std::string_view entity) { return !entity.starts_with(lone_volume); }

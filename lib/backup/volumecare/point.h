@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "backup/volumecare/volume_set.h"
+#include "cluster/map/io_limits.h"
 #include "cluster/map/owner.h"
 #include "platform/base/result.h"
 
@@ -70,7 +71,8 @@ struct Row {
   int64_t created_s = 0;    // of a received snapshot: its arrival
   int64_t delete_at_s = 0;  // 0: it has no date
   Tags tags;
-  std::string limits;  // "IOPS:BYTES:TYPE:GUARANTEED" as the API has them; empty: it has none
+  // "IOPS:BYTES:TYPE:GUARANTEED" as the API has them, and then all fine limits if one is set.
+  std::string limits;            // empty: it has none
   bool older_than_loss = false;  // that was accepted in its template
   bool stands_on_loss = false;   // its lowest layer is; the lost ranges may have been written again
   map::Owner tenant{};
@@ -80,7 +82,7 @@ struct Row {
 // The members of a row of VolumesList or SnapshotsList that row_of() reads.
 const std::vector<std::string>& row_members();
 std::string limits_text(std::string_view iops, std::string_view bytes, std::string_view type,
-                        std::string_view guaranteed);
+                        std::string_view guaranteed, const map::FineLimits& fine);
 // Reads an api::Value that has only some of them, such as a row of another site. Whatever deletes
 // uses the strict keeper::row_of() instead.
 template <class Value>
@@ -99,9 +101,12 @@ Row row_of(const Value& value) {
                 static_cast<uint32_t>(value["tenantGeneration"].integer_or_zero())};
   for (const auto& [key, text] : value["tags"].members())
     row.tags.emplace_hint(row.tags.end(), key, text.text_or_empty());
-  row.limits =
-      limits_text(value["iops"].text_or_empty(), value["bw"].text_or_empty(),
-                  value["limitType"].text_or_empty(), value["guaranteedIops"].text_or_empty());
+  map::FineLimits fine;
+  for (size_t which = map::FineLimits::first_limit; which < map::limit::count; ++which)
+    fine[which] = static_cast<uint64_t>(value[map::limit_kinds[which].member].integer_or_zero());
+  row.limits = limits_text(value["iops"].text_or_empty(), value["bw"].text_or_empty(),
+                           value["limitType"].text_or_empty(),
+                           value["guaranteedIops"].text_or_empty(), fine);
   return row;
 }
 

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/map/machine_tags.h"
 #include "platform/base/result.h"
 
 namespace sp::care {
@@ -41,7 +42,8 @@ struct Policy {
 
 struct Config {
   std::string mode = "normal";
-  std::vector<std::string> groups = {"cvm", "nvm+nloc", "pve-vm", "vmid", "osvm"};  // entity_of()
+  std::vector<std::string> groups =  // entity_of()
+      std::vector<std::string>(map::usual_machine_groups.begin(), map::usual_machine_groups.end());
   std::string id_tag;  // names volumes in the JSON of `status`; empty: their ids do
   uint32_t pace = 50;  // points a second, at most
   std::map<std::string, Policy, std::less<>> policies = {{no_policy, {}}};

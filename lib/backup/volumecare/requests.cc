@@ -22,7 +22,8 @@ care::Row row_of(api::ListedVolume listed) {
   while (!listed.tags.empty())
     row.tags.insert(row.tags.end(), listed.tags.extract(listed.tags.begin()));
   row.limits = care::limits_text(listed.iops.text_or_empty(), listed.bandwidth.text_or_empty(),
-                                 listed.limit_type, std::to_string(listed.guaranteed_iops));
+                                 listed.limit_type, std::to_string(listed.guaranteed_iops),
+                                 listed.fine_limits);
   return row;
 }
 

@@ -22,6 +22,10 @@ api::LimitsWish limits_in_tag(const care::Row& snapshot) {
   for (const auto& [key, word] :
        {std::pair{"iops", words[0]}, {"bw", words[1]}, {"guaranteedIops", words[3]}})
     if (word != "0") members.emplace_back(key, api::Value(word));
+  for (size_t i = 0; i < map::FineLimits().values.size() && 4 + i < words.size(); ++i)
+    if (words[4 + i] != "0")
+      members.emplace_back(map::limit_kinds[map::FineLimits::first_limit + i].member,
+                           api::Value(words[4 + i]));
   const api::Value object(std::move(members));
   api::Fields ignored_faults(object);
   return api::read_deferred<api::LimitsWish>(ignored_faults);
@@ -63,6 +67,19 @@ Task<Result<std::string>> Restorer::clone(care::Row snapshot, std::string name, 
   const bool returns = !home.empty() && tags.contains(care::tag::id);
   if (!home.empty() && !returns) create.placement.template_name = snapshot.template_name;
   SP_AWAIT_VALUE(auto made, session_.client.call(create));
+  // The point may come from a site with a higher feature level.
+  if (!made.ok() &&
+      (made.error().code() == Code::refused || made.error().code() == Code::invalid) &&
+      create.limits.fine != api::LimitsWish().fine) {
+    const std::string why = made.error().message();
+    api::VolumeCreate plain = create;
+    plain.limits.fine = {};
+    SP_AWAIT_VALUE(made, session_.client.call(plain));
+    if (made.ok())
+      session_.warn(fmt::format(
+          "volume {} is restored without its burst and its limits for reads and writes ({})",
+          made->name, why));
+  }
   if (!made.ok() && returns &&
       (made.error().code() == Code::not_found || made.error().code() == Code::refused)) {
     const std::string why = made.error().message();

@@ -146,6 +146,7 @@ struct UpdateVolume {
   bool shrink_ok = false;  // a smaller size without it: refused
   std::optional<Limits> limits;
   std::map<std::string, std::string> tags;  // an empty value removes the tag
+  std::optional<TemporaryLimits> temporary{};
 };
 struct DeleteVolume {
   VolumeId volume = 0;

@@ -47,7 +47,9 @@ SP_FIELDS(DeleteTemplate, F(name))
 SP_FIELDS(LimitVolumes, F(template_name))
 SP_FIELDS(CreateVolume, F(name), F(size_bytes), F(template_name), F(limits), F(tags), F(created_ms),
           v.since(9, "tenant", c.tenant))
-SP_FIELDS(UpdateVolume, F(volume), F(rename), F(size_bytes), F(shrink_ok), F(limits), F(tags))
+SP_FIELDS(UpdateVolume, F(volume), F(rename), F(size_bytes), F(shrink_ok), F(limits), F(tags),
+          v.since(level_of_fine_limits, "temporary", c.temporary))
+SP_FIELDS(EndTemporaryLimits, F(volume), F(until_ms))
 SP_FIELDS(DeleteVolume, F(volume))
 SP_FIELDS(OpenCut::Item, F(volume), F(name), F(tags), F(delete_at_s))
 SP_FIELDS(OpenCut, F(items), F(created_ms))

@@ -92,7 +92,7 @@ void fields(V& v, R& row) {
   v("snapshot", row.snapshot);
   v("entity", row.entity);
   v("template_name", row.template_name);
-  fields(v, row.pace);
+  plain_fields(v, row.pace);
   v("started_ms", row.started_ms);
   v("begun_index", row.begun_index);
   v("reader", row.reader);

@@ -213,7 +213,8 @@ MovedRow moved_row(const Map& map, const Departure& departure, VolumeId id, Volu
           .delete_at_s = frozen ? map.lineages.at(id).delete_at_s : 0,
           .limits = row.limits,
           .tags = moved_tags(map, row),
-          .tenant = row.tenant};
+          .tenant = row.tenant,
+          .temporary = row.temporary};
 }
 
 void add_moved_attachments(const Map& map, VolumeId id, std::vector<MovedAttachment>& moved) {

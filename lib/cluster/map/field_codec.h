@@ -35,6 +35,7 @@ class Encoder {
   void hex(const char*, uint64_t value) { out_.number(value); }
   template <class T>
   void since(uint32_t level, const char*, const T& value) {
+    if (level > tail_level_ && value == T{}) return;
     Writer unused;
     Writer& to = level <= tail_level_ ? *tail_ : unused;
     Encoder inner(to, to, tail_level_);

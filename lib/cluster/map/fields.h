@@ -28,25 +28,6 @@ namespace sp::map {
 template <class R, class Row>
 concept SameRow = std::same_as<std::remove_const_t<R>, Row>;
 
-// What is guaranteed is the upper half of the first one; whether limits are for each GiB is a bit
-// of the second one, and so is the unit of the first.
-template <class V, SameRow<Limits> R>
-void fields(V& v, R& row) {
-  constexpr uint64_t per_gib = uint64_t{1} << 62, thousandths = uint64_t{1} << 61;
-  uint64_t operations = row.iops | uint64_t{row.guaranteed_iops} << 32;
-  v("iops", operations);
-  uint64_t bytes = row.bytes_per_second | (row.per_gib ? per_gib : 0) |
-                   (row.iops_in_thousandths ? thousandths : 0);
-  v("bytes_per_second", bytes);
-  if constexpr (!std::is_const_v<R>) {
-    row.iops = operations & UINT32_MAX;
-    row.guaranteed_iops = static_cast<uint32_t>(operations >> 32);
-    row.per_gib = (bytes & per_gib) != 0;
-    row.iops_in_thousandths = (bytes & thousandths) != 0;
-    row.bytes_per_second = bytes & ~(per_gib | thousandths);
-  }
-}
-
 template <class V, SameRow<Cluster> R>
 void fields(V& v, R& row) {
   v.hex("id", row.id);
@@ -128,9 +109,10 @@ void fields(V& v, R& row) {
   v("place_tail", row.place_tail);
   v("place_head", row.place_head);
   v("size_bytes", row.size_bytes);
-  fields(v, row.limits);
+  plain_fields(v, row.limits);
   v("allocation_group", row.group);
   v.since(12, "min_copies_next", row.min_copies_next);
+  v.since(level_of_fine_limits, "fine_limits", row.limits.fine);
 }
 
 template <class V, SameRow<AllocationGroup> R>
@@ -167,13 +149,15 @@ void fields(V& v, R& row) {
   v("allocation_group", row.group);
   v("root", row.root);
   v("created_ms", row.created_ms);
-  fields(v, row.limits);
+  plain_fields(v, row.limits);
   v("tags", row.tags);
   v.since(9, "tenant", row.tenant);
   v.since(9, "born_in", row.born_in);
   v.since(9, "born_as", row.born_as);
   v.since(9, "moves", row.moves);
   v.since(9, "transit", row.transit);
+  v.since(level_of_fine_limits, "fine_limits", row.limits.fine);
+  fields(v, row.temporary);
 }
 
 template <class V, SameRow<Attachment> R>

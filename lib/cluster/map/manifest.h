@@ -30,6 +30,7 @@ struct MovedRow {  // a volume or a snapshot
   Limits limits;
   std::map<std::string, std::string> tags;
   std::string tenant;
+  TemporaryLimits temporary{};
 };
 
 struct MovedAttachment {
@@ -72,6 +73,7 @@ void fields(V& v, R& row) {
   v("limits", row.limits);
   v("tags", row.tags);
   v("tenant", row.tenant);
+  fields(v, row.temporary);
 }
 
 template <class V, class R>

@@ -80,27 +80,6 @@ bool Map::is_deleted(VolumeId layer) const {
   return volumes.count(id) == 0 || layer_of(*this, id) != id;
 }
 
-Limits Limits::for_size(uint64_t size_bytes) const {
-  if (!per_gib && !iops_in_thousandths) return {iops, bytes_per_second};
-  const double times = per_gib ? static_cast<double>(size_bytes) / (1u << 30) : 1;
-  const auto total = [times](uint64_t each, double parts) {
-    const double wanted = static_cast<double>(each) * times / parts;
-    const auto all = static_cast<uint64_t>(std::min<double>(wanted, bytes_per_second_max));
-    return each == 0 ? 0 : std::max<uint64_t>(all, 1);
-  };
-  return {total(iops, iops_in_thousandths ? 1000 : 1), total(bytes_per_second, 1)};
-}
-
-Limits Limits::or_else(const Limits& other) const {
-  const bool unlimited = iops == 0 && bytes_per_second == 0 && !per_gib;
-  const bool alike = per_gib == other.per_gib;
-  Limits all = unlimited ? other : *this;
-  if (!unlimited && alike && iops == 0) all.iops = other.iops;
-  if (!unlimited && alike && bytes_per_second == 0) all.bytes_per_second = other.bytes_per_second;
-  all.guaranteed_iops = guaranteed_iops != 0 ? guaranteed_iops : other.guaranteed_iops;
-  return all;
-}
-
 // The root volume's id is mixed, so that the first objects of volumes are spread over the sets; the
 // following objects take the following sets.
 Striping striping_of(const Map& map, const Volume& volume) {

@@ -158,6 +158,7 @@ struct Volume {
   uint32_t moves = 0;
   // Not 0: the row is hidden, and belongs to this departure or arrival (map/departure.h).
   MoveId transit = 0;
+  TemporaryLimits temporary{};  // a snapshot has none
 };
 
 enum class Rights : uint8_t { read_only = 1, read_write = 2 };

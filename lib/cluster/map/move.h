@@ -60,7 +60,7 @@ void fields(V& v, R& row) {
   v("next", row.next);
   v("position", row.position);
   v("last", row.last);
-  fields(v, row.pace);
+  plain_fields(v, row.pace);
   v("started_ms", row.started_ms);
 }
 

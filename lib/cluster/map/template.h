@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "cluster/map/io_limits.h"
 #include "platform/base/ids.h"
 
 namespace sp::map {
@@ -13,25 +14,6 @@ namespace sp::map {
 struct PlacementGroup {
   std::string name;
   std::set<DiskId> disks;
-};
-
-constexpr uint64_t bytes_per_second_max = uint64_t{1} << 60;
-constexpr uint32_t guaranteed_iops_max = 10'000'000;
-
-struct Limits {  // per volume; 0 = unlimited
-  uint64_t iops = 0;
-  uint64_t bytes_per_second = 0;
-  bool per_gib = false;  // both are for each GiB of the volume; from feature level 6 on
-  // Not a limit: so many a second do not wait for the turns of others (serve/guarantees.h); from
-  // feature level 6 on.
-  uint32_t guaranteed_iops = 0;
-  bool iops_in_thousandths = false;  // only where it is no whole number; from feature level 8 on
-
-  // What clients have to keep for a volume of this size: totals, and no guarantee.
-  Limits for_size(uint64_t size_bytes) const;
-  // Those of `other` where this says nothing, as far as both are of one kind.
-  Limits or_else(const Limits& other) const;
-  bool operator==(const Limits&) const = default;
 };
 
 struct Template {

@@ -7,6 +7,7 @@
 #include <type_traits>
 #include <vector>
 
+#include "cluster/map/io_limits.h"
 #include "platform/base/ids.h"
 
 namespace sp::map {
@@ -29,6 +30,7 @@ struct Tenant {
   bool may_set_limits = false;
   uint32_t generation = 0;  // how many customers had the name before (map/owner.h)
   std::string policies{};   // of VolumeCare that it may choose, separated by spaces; empty: all
+  Rates rates{};            // the limits of all its volumes together
 };
 
 // The name of a deleted tenant. Of too many, the oldest are forgotten.
@@ -54,6 +56,7 @@ void fields(V& v, R& row) {
   v("may_set_limits", row.may_set_limits);
   v.since(10, "generation", row.generation);
   v.since(10, "policies", row.policies);
+  v.since(level_of_fine_limits, "limits", row.rates);
 }
 
 template <class V, class R>

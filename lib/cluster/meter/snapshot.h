@@ -4,6 +4,7 @@
 // goes with its size, and fields are only ever added at its end: who does not know one skips it,
 // who misses one has 0.
 #pragma once
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstdint>
@@ -11,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/map/io_limits.h"
 #include "platform/base/bytes.h"
 
 namespace sp::meter {
@@ -52,6 +54,21 @@ struct SharedMemory {
   uint64_t fallbacks = 0;  // of a client: connections within the node that use TCP now
 };
 
+struct LimitFigures {
+  map::Rates rates;       // in force
+  map::Gauges waited_ns;  // by the reads and writes that each gauge has held back
+};
+
+// A text inside figures. A longer one is cut.
+struct Label {
+  std::array<char, 200> letters{};
+  void set(std::string_view text) {
+    letters = {};
+    text.copy(letters.data(), letters.size());
+  }
+  std::string text() const { return {letters.begin(), std::ranges::find(letters, '\0')}; }
+};
+
 struct VolumeFigures {
   uint64_t volume = 0;
   int64_t since_ms = 0;  // when the counters began at 0, since 1970
@@ -60,6 +77,8 @@ struct VolumeFigures {
   Traffic reads, writes;
   uint64_t born_in = 0, born_as = 0;  // its global id; 0: it is `volume` of the own cluster
   Routes routes;
+  LimitFigures limits{}, tenant_limits{};
+  Label tenant{}, machine{};
 };
 
 struct DiskFigures {
@@ -98,7 +117,7 @@ struct ServiceFigures {
   std::array<uint64_t, 64> running_computers{};
 };
 
-static_assert(sizeof(VolumeFigures) == 216 && sizeof(DiskFigures) == 288 &&
+static_assert(sizeof(VolumeFigures) == 856 && sizeof(DiskFigures) == 288 &&
               sizeof(ServiceFigures) == 1224);
 
 struct Snapshot {

@@ -2,6 +2,7 @@
 
 #include "cluster/wire/absent_messages.h"
 #include "cluster/wire/block_messages.h"
+#include "cluster/wire/charge_messages.h"
 #include "cluster/wire/codec.h"
 #include "cluster/wire/copy_read_messages.h"
 #include "cluster/wire/direct_messages.h"
@@ -64,6 +65,17 @@ SP_BODY(AskAbsent) {
 }
 
 SP_BODY(AbsentReply) { c.list(m.others, absent_objects_max); }
+
+SP_BODY(ChargeTenant) {
+  c(m.volume), c(m.client);
+  for (auto& rate : m.rates.values) c(rate);
+  for (auto& amount : m.amounts.values) c(amount);
+}
+
+SP_BODY(ChargeReply) {
+  c(m.users);
+  for (auto& wait_ns : m.wait_ns.values) c.ranged(wait_ns, 0, charge_wait_ns_max);
+}
 
 SP_BODY(AskLogs) { c(m.volume), c(m.attachment), c(m.object); }
 

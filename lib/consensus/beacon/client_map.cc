@@ -1,6 +1,9 @@
 #include "consensus/beacon/client_map.h"
 
+#include <algorithm>
+
 #include "cluster/map/field_codec.h"
+#include "cluster/map/limit_rules.h"
 
 namespace sp::beacon {
 
@@ -52,12 +55,39 @@ map::Map ClientMap::begin(const map::Map& map, VolumeId named) {
     volumes_.insert(row.volume);
   }
   std::erase_if(volumes_, [&](VolumeId id) { return !map.volumes.contains(id); });
+  tenants_.clear();
   for (const VolumeId id : volumes_) {
     part.volumes[id] = map.volumes.at(id);
+    if (const map::Tenant* const tenant = map::limited_tenant_of(map, map.volumes.at(id))) {
+      part.tenants[tenant->name] = *tenant;
+      tenants_.insert(tenant->name);
+    }
     if (const auto row = map.lineages.find(id); row != map.lineages.end())
       part.lineages[id] = row->second;
   }
   return part;
+}
+
+// `due`: the tenants of the volumes that are sent. `changed`: those whose rows have changed.
+void ClientMap::follow_tenants(const map::Map& map, std::set<std::string> due,
+                               const std::set<std::string>& changed,
+                               std::vector<map::Change>& part) {
+  for (const std::string& name : changed) {
+    const auto is_its = [&](VolumeId id) {
+      const auto row = map.volumes.find(id);
+      return row != map.volumes.end() && row->second.tenant == name;
+    };
+    if (tenants_.contains(name) || std::ranges::any_of(volumes_, is_its)) due.insert(name);
+  }
+  for (const std::string& name : due) {
+    const auto row = map.tenants.find(name);
+    if (row != map.tenants.end() && !row->second.rates.empty()) {
+      tenants_.insert(name);
+      part.push_back(map::to_change(row->second));
+    } else if (tenants_.erase(name) != 0) {
+      part.push_back(map::to_removal<map::Tenant>(name));
+    }
+  }
 }
 
 std::vector<map::Change> ClientMap::follow(const map::Map& map,
@@ -65,12 +95,15 @@ std::vector<map::Change> ClientMap::follow(const map::Map& map,
                                            VolumeId named) {
   std::vector<map::Change> part;
   std::set<VolumeId> due;  // whose rows are sent as they are in the end
+  std::set<std::string> due_tenants, changed_tenants;
   if (named != 0 && !volumes_.contains(named)) due.insert(named);
   for (const map::Change& change : changes) {
     if (is_for_all_clients(change.table)) {
       part.push_back(change);
     } else if (const auto owner = owner_of_row(change)) {
       if (needs_rows_of(*owner)) part.push_back(change);
+    } else if (change.table == map::Table::tenant) {
+      changed_tenants.insert(*map::decode_value<std::string>(change.key));
     } else if (change.table == map::Table::visit) {
       if (map::decode_value<map::Rows<map::Visit>::Key>(change.key)->first == client_)
         part.push_back(change);
@@ -91,6 +124,7 @@ std::vector<map::Change> ClientMap::follow(const map::Map& map,
   for (const VolumeId id : due) {
     if (const auto row = map.volumes.find(id); row != map.volumes.end()) {
       volumes_.insert(id);
+      due_tenants.insert(row->second.tenant);
       part.push_back(map::to_change(row->second));
     } else {
       volumes_.erase(id);
@@ -100,6 +134,7 @@ std::vector<map::Change> ClientMap::follow(const map::Map& map,
     part.push_back(lineage != map.lineages.end() ? map::to_change(lineage->second)
                                                  : map::to_removal<map::Lineage>(id));
   }
+  follow_tenants(map, std::move(due_tenants), changed_tenants, part);
   return part;
 }
 

@@ -1,6 +1,6 @@
 // ClientMap: the part of the map that one client gets when it asks for no more (wire::MapPart). The
 // part has the cluster's hardware and disk sets, the client's attachments, and their volumes.
-// It also has the client's visits and forwards.
+// It also has the client's visits and forwards, and the tenants of its volumes if they have limits.
 // It has nothing about other hosts that are no nodes.
 //
 // Invariant: each row of the part is the row of the whole map at the same index. A volume stays in
@@ -26,9 +26,12 @@ class ClientMap {
 
  private:
   bool needs_rows_of(NodeId owner) const { return !map::is_host(owner) || owner == client_; }
+  void follow_tenants(const map::Map& map, std::set<std::string> due,
+                      const std::set<std::string>& changed, std::vector<map::Change>& part);
 
   ClientId client_;
   std::set<VolumeId> volumes_;
+  std::set<std::string> tenants_;  // that the part has
 };
 
 }  // namespace sp::beacon

@@ -51,7 +51,8 @@ bool attaches_itself(ServiceId service, const map::Command& command) {
 // Without shrink_ok a smaller size is refused.
 bool grows_or_tags(const map::Command& command) {
   const auto* const update = command.get_if<map::UpdateVolume>();
-  return update != nullptr && !update->rename && !update->shrink_ok && !update->limits;
+  return update != nullptr && !update->rename && !update->shrink_ok && !update->limits &&
+         !update->temporary;
 }
 
 // A client changes no volume but one that it writes to.

@@ -194,6 +194,7 @@ void describe_rows(Draft& draft, const Arrival& arrival, const Manifest& manifes
     row.size_bytes = moved.size_bytes;
     row.created_ms = moved.created_ms;
     row.limits = moved.limits;
+    row.temporary = moved.temporary;
     row.tags = moved.tags;
     row.tenant = draft.find<Tenant>(moved.tenant) != nullptr ? moved.tenant : "";
     row.born_in = moved.born_in;

@@ -83,6 +83,7 @@ Status add_to_cut(Draft& draft, const Volume& source, const OpenCut::Item& item,
   row.born_in = row.born_as = row.moves = 0;
   row.name = item.name;
   row.created_ms = opened_ms;
+  row.temporary = {};
   row.tags.clear();
   for (const auto& [key, value] : item.tags)
     if (!value.empty()) row.tags.emplace(key, value);
@@ -128,6 +129,7 @@ Status apply_one(Draft& draft, const FreezeVolume& command) {
     SP_CHECK(check_name("snapshot", volume->name, NameStyle::snapshot));
   SP_CHECK(check_not_trimmed(draft, who, command.volume));
   SP_CHECK(check_detached(draft, who, command.volume));
+  if (volume->temporary.length_s != 0) draft.edit<Volume>(command.volume).temporary = {};
   Lineage& lineage = lineage_of(draft, command.volume);
   lineage.frozen = true;
   lineage.cut = command.volume;

@@ -89,7 +89,9 @@ void restore_bound(Draft& draft, VolumeId volume) {
 template <class See>
 void see_volumes(const Command& command, const See& see) {
   map::visit(command, [&]<class C>(const C& c) {
-    if constexpr (std::is_same_v<C, RestoreVolume> || std::is_same_v<C, DeleteVolume>) return;
+    if constexpr (std::is_same_v<C, RestoreVolume> || std::is_same_v<C, DeleteVolume> ||
+                  std::is_same_v<C, EndTemporaryLimits>)
+      return;
     if constexpr (requires { requires std::same_as<decltype(C::volume), VolumeId>; }) see(c.volume);
     if constexpr (requires { requires std::same_as<decltype(C::snapshot), VolumeId>; })
       see(c.snapshot);

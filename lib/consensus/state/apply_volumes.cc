@@ -1,6 +1,7 @@
 // Volumes. What a snapshot and a volume have in common is here too; the rest: apply_snapshots.cc.
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/global_id.h"
+#include "cluster/map/limit_rules.h"
 #include "cluster/map/taken_of.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
@@ -136,6 +137,7 @@ Status apply_one(Draft& draft, const UpdateVolume& command) {
       draft.edit<Volume>(move->copy).size_bytes = *command.size_bytes;
   }
   if (command.limits) row.limits = *command.limits;
+  if (command.temporary && !is_snapshot(draft.map(), row.id)) row.temporary = *command.temporary;
   SP_CHECK(check_tags(command.tags));
   for (const auto& [key, value] : command.tags) {
     if (value.empty())
@@ -146,13 +148,23 @@ Status apply_one(Draft& draft, const UpdateVolume& command) {
   return {};
 }
 
+Status apply_one(Draft& draft, const EndTemporaryLimits& command) {
+  const Volume* const row = draft.find<Volume>(command.volume);
+  if (row != nullptr && row->temporary.until_ms == command.until_ms)
+    draft.edit<Volume>(command.volume).temporary = {};
+  return {};
+}
+
 Status apply_one(Draft& draft, const LimitVolumes& command) {
   const Template* const found = draft.find<Template>(command.template_name);
   if (found == nullptr) return no_template(command.template_name);
   const Limits limits = found->limits;
   std::vector<VolumeId> volumes;
+  const bool has_classes = draft.map().cluster.feature_level >= level_of_fine_limits;
   for (const auto& [id, row] : draft.map().volumes) {
-    const bool one_of_them = row.template_name == command.template_name && row.limits != limits &&
+    const Template* const own_class = has_classes ? class_of(draft.map(), row.tags) : nullptr;
+    const std::string& source = own_class != nullptr ? own_class->name : row.template_name;
+    const bool one_of_them = source == command.template_name && row.limits != limits &&
                              !is_in_trash(draft.map(), id) && row.transit == 0;
     if (one_of_them && !is_snapshot(draft.map(), id) && move_that_needs(draft.map(), id) == nullptr)
       volumes.push_back(id);

@@ -215,6 +215,24 @@ bool from_column(std::string_view text, std::map<std::string, std::string>& pair
   return take(text, '}') && text.empty();
 }
 
+std::string limits_column(size_t first, std::span<const uint64_t> values) {
+  std::map<std::string, std::string> pairs;
+  for (size_t i = 0; i < values.size(); ++i)
+    if (values[i] != 0) pairs[map::limit_kinds[first + i].name] = std::to_string(values[i]);
+  return to_column(pairs);
+}
+
+bool from_limits_column(std::string_view text, size_t first, std::span<uint64_t> values) {
+  std::map<std::string, std::string> pairs;
+  if (!from_column(text, pairs)) return false;
+  for (size_t i = 0; i < values.size(); ++i) {
+    values[i] = 0;
+    if (const auto pair = pairs.find(map::limit_kinds[first + i].name); pair != pairs.end())
+      std::from_chars(pair->second.data(), pair->second.data() + pair->second.size(), values[i]);
+  }
+  return limits_column(first, values) == text;
+}
+
 std::string hex_column(uint64_t value) {
   char digits[16];
   const auto end = std::to_chars(digits, digits + sizeof digits, value, 16).ptr;

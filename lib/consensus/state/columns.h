@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -45,6 +46,18 @@ bool from_column(std::string_view text, std::vector<DiskId>& disks);
 bool from_column(std::string_view text, std::vector<VolumeId>& volumes);
 bool from_column(std::string_view text, std::map<std::string, std::string>& pairs);
 bool from_hex_column(std::string_view text, uint64_t& value);
+
+// A JSON object of the limits that are set. `first` is the number of the limit in values[0].
+std::string limits_column(size_t first, std::span<const uint64_t> values);
+bool from_limits_column(std::string_view text, size_t first, std::span<uint64_t> values);
+template <size_t from, size_t to>
+std::string to_column(const map::LimitValues<from, to>& set) {
+  return limits_column(from, set.values);
+}
+template <size_t from, size_t to>
+bool from_column(std::string_view text, map::LimitValues<from, to>& set) {
+  return from_limits_column(text, from, set.values);
+}
 
 class ColumnNames {
  public:

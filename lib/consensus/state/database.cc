@@ -11,7 +11,7 @@ namespace {
 
 using namespace sp::map;
 
-constexpr int schema_version = 12, schema_version_oldest = 2;
+constexpr int schema_version = 13, schema_version_oldest = 2;
 
 template <class F>
 void for_each_table(F&& f) {

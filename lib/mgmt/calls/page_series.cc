@@ -70,6 +70,10 @@ constexpr Curve curves[] = {
                    sum(rate(sp_volume_read_pieces_total@)), "line", "refusals"),
          label_set(sum(rate(sp_volume_direct_writes_total@)) /
                    sum(rate(sp_volume_write_pieces_total@)), "line", "direct writes")))"},
+    {"volume.limits", "share",
+     R"(label_set(clamp_max(sum(rate(sp_volume_limit_wait_seconds_total@)) /
+                            (sum(rate(sp_volume_read_seconds_total@)) +
+                             sum(rate(sp_volume_write_seconds_total@))), 1), "line", "waiting"))"},
     // Operations that hang have no latency yet: their age stands for it. Each sum is of one rate,
     // which the series add up as they read.
     {slowest_curve, "seconds",

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "backup/volumecare/point.h"
+#include "cluster/map/limit_rules.h"
 #include "cluster/map/remote_export_rules.h"
 #include "mgmt/calls/attachments.h"
 #include "mgmt/calls/page.h"
@@ -172,6 +173,11 @@ Reply volume_overview(Context& context, SpVolumeOverview request) {
   Json json;
   put_listed(json.begin_object(), map, VolumeFacts(map), volume);
   put_limits(json, volume.limits);
+  put_temporary_limits(json, volume);
+  if (const map::Tenant* const tenant = map::limited_tenant_of(map, volume)) {
+    put_rates(json.key("tenantLimits").begin_object(), tenant->rates);
+    json.end_object();
+  }
   json.key("keepDeletedSeconds").number(context.keep_deleted().count() / 1000);
   if (const auto group = map.groups.find(volume.group); group != map.groups.end())
     json.put_number("replication", group->second.copies);

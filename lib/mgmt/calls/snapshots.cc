@@ -141,6 +141,7 @@ Reply snapshot_update(Context& context, SnapshotUpdate request, Fields& faults) 
   if (after != before)
     update.tags[std::string(template_tag)] = after == snapshot->template_name ? "" : after;
   if (!request.limits.empty()) update.limits = request.limits.on(snapshot->limits);
+  SP_CO_CHECK(request.limits.check_bursts(request.limits.on(snapshot->limits)));
   SP_CO_CHECK(faults.finish());
   if (delete_at_s) SP_CO_CHECK(check_command(context, map::UpdateSnapshot{id, *delete_at_s}));
 

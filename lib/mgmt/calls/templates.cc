@@ -60,6 +60,8 @@ void apply_template_settings(const TemplateSettings& settings, const map::Map& m
   }
   row.size_bytes = settings.size_bytes.value_or(row.size_bytes);
   row.limits = settings.limits.on(row.limits);
+  if (const Status bursts = settings.limits.check_bursts(row.limits); !bursts.ok())
+    faults.fault(bursts.error().message());
 }
 
 // Bytes of all disks of a placement group, as their servers report them.

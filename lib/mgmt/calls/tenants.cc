@@ -13,6 +13,7 @@
 #include "mgmt/calls/target_steps.h"
 #include "mgmt/planning/machines.h"
 #include "mgmt/planning/target_views.h"
+#include "mgmt/planning/views.h"
 #include "mgmt/requests/context.h"
 #include "mgmt/requests/safeguard_log.h"
 
@@ -63,6 +64,7 @@ void put_tenant(Json& json, const Context& context, const map::Tenant& row,
   std::vector<VolumeId> images = row.images;
   std::erase_if(images, [&](VolumeId id) { return !context.sees(id); });
   put_volume_names(json.end_array().key("images"), context.map(), images);
+  put_rates(json, row.rates);
   json.put_boolean("maySetLimits", row.may_set_limits).end_object();
 }
 
@@ -153,7 +155,9 @@ Reply commit_tenant(Context& context, map::PutTenant put, const TenantSettings& 
       if (!map.nodes.contains(node) && !map.client_hosts.contains(node))
         faults.missing(fmt::format("node {} does not exist", node));
   }
+  row.rates = wanted.limits.on_rates(row.rates);
   SP_CHECK(faults.finish());
+  SP_CHECK(wanted.limits.check_bursts(map::Limits::of(row.rates)));
   const map::TenantUsage usage = map::usage_of_tenant(map, row.name);
   if (usage.bytes > row.bytes_max || usage.volumes > row.volumes_max ||
       usage.snapshots > row.snapshots_max)

@@ -9,8 +9,10 @@
 #include "backup/volumecare/point.h"
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/limit_rules.h"
 #include "cluster/map/remote_export_rules.h"
 #include "mgmt/calls/machine_checks.h"
+#include "mgmt/calls/volume_limits.h"
 #include "mgmt/planning/policy.h"
 #include "mgmt/planning/scope.h"
 #include "mgmt/planning/settings.h"
@@ -100,11 +102,9 @@ TemplateChoice placement_of_empty(Context& context, const VolumeCreate& request)
   const auto fallback = settings.find("default-template");
   if (!request.placement.empty() || context.careful() || fallback == settings.end())
     return request.placement;
-  const auto qos_class = request.tags.find("qc");
-  const bool is_template = qos_class != request.tags.end() &&
-                           context.map().templates.contains(qos_class->second) &&
-                           is_template_allowed(calling_tenant(context), qos_class->second);
-  return {.template_name = is_template ? qos_class->second : fallback->second};
+  const map::Template* const row = map::class_of(context.map(), request.tags);
+  const bool is_allowed = row != nullptr && is_template_allowed(calling_tenant(context), row->name);
+  return {.template_name = is_allowed ? row->name : fallback->second};
 }
 
 Reply create_empty(Context& context, VolumeCreate request, Fields& faults) {
@@ -119,6 +119,8 @@ Reply create_empty(Context& context, VolumeCreate request, Fields& faults) {
       faults.fault(fmt::format("size is missing, and template '{}' has none", row->name));
   }
   SP_CO_CHECK(faults.finish());
+  SP_CO_CHECK(
+      settle_new_limits(context, request.limits, create.template_name, create.tags, create.limits));
   SP_AWAIT(const map::Volume* const volume, propose_volume(context, create));
   co_return encode(answer_created(context.map(), *volume));
 }
@@ -189,6 +191,7 @@ Reply create_clone(Context& context, VolumeCreate request, Fields& faults) {
   map::CloneVolume clone = clone_of(faults, context.map(), request, *source, home);
   SP_CO_CHECK(faults.finish());
   impose_limits(context, *source, home, clone);
+  SP_CO_CHECK(settle_new_limits(context, request.limits, home, clone.tags, clone.limits));
   map::OpenCut base{.created_ms = context.time_ms()};
   if (is_of_volume) {
     SP_CO_CHECK(check_command(context, clone));
@@ -244,7 +247,8 @@ bool needs_no_move(const map::Map& map, VolumeId id, const std::string& target) 
 // going to be refused comes first, so that nothing changes.
 Reply update_and_move(Context& context, map::UpdateVolume update, std::string target, bool force) {
   const VolumeId id = update.volume;
-  if (!update.rename && !update.size_bytes && !update.limits && update.tags.empty())
+  if (!update.rename && !update.size_bytes && !update.limits && !update.temporary &&
+      update.tags.empty())
     SP_AWAIT_RETURN(send_to_template(context, id, target, force));
   const bool moves = context.map().moves.contains(id);
   if (context.careful() && (moves || map::departure_of(context.map(), id) != nullptr)) {
@@ -320,8 +324,8 @@ Reply volume_update(Context& context, VolumeUpdate request, Fields& faults) {
       faults.fault(
           fmt::format("sizeAdd: a volume has at most {}", format_size(limits::volume_bytes_max)));
   }
-  if (!request.limits.empty()) update.limits = request.limits.on(volume->limits);
   SP_CO_CHECK(faults.finish());
+  SP_CO_CHECK(settle_limits(context, request, *volume, target, update));
   SP_CO_CHECK(check_token_stays_true(map, *volume, update));
   follow_owner_of_machine(map, update);
   if (update.size_bytes.value_or(UINT64_MAX) < volume->size_bytes)
@@ -338,7 +342,7 @@ Reply volume_update(Context& context, VolumeUpdate request, Fields& faults) {
   // The other site of a plan takes the answer for the end of all writes.
   const bool closes_gate =
       map::gate_of(map.cluster, {.id = volume->id, .tags = update.tags}).gate == map::Gate::closed;
-  if (update.size_bytes || update.limits || closes_gate)
+  if (update.size_bytes || update.limits || update.temporary || closes_gate)
     SP_AWAIT_RETURN(context.commit_and_confirm(update));
   SP_AWAIT_RETURN(context.commit(update));
 }

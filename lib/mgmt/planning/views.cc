@@ -40,6 +40,18 @@ void put_limits(Json& json, const map::Limits& limits) {
   json.put("limitType", limits.per_gib ? "perGiB" : "total");
   // Others know nothing of it, and see it only where it is used.
   if (limits.guaranteed_iops != 0) json.put_number("guaranteedIops", limits.guaranteed_iops);
+  put_rates(json, map::Limits{.fine = limits.fine}.for_size(0));
+}
+
+void put_rates(Json& json, const map::Rates& rates) {
+  for (size_t which = 0; which < map::limit::count; ++which)
+    if (rates[which] != 0) json.put_number(map::limit_kinds[which].member, rates[which]);
+}
+
+void put_temporary_limits(Json& json, const map::Volume& volume) {
+  if (volume.temporary.length_s == 0) return;
+  put_rates(json.key("temporaryLimits").begin_object(), volume.temporary.rates);
+  json.key("until").number(volume.temporary.until_ms / 1000).end_object();
 }
 
 std::string_view policy_group(const std::string& name, const map::Template& row) {
@@ -303,6 +315,7 @@ void put_volume(Json& json, const map::Map& map, const Parents& parents,
   const auto at = map.templates.find(volume.template_name);
   const map::Template& row = at == map.templates.end() ? nothing : at->second;
   put_limits(json, volume.limits);
+  put_temporary_limits(json, volume);
   json.put("clusterId", location_id(map.cluster.id));
   const auto own = map.system_members.find(map.cluster.id);
   const bool is_member = own != map.system_members.end() && own->second.is_listed();

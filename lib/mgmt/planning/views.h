@@ -21,6 +21,8 @@ uint32_t server_number(ServiceId id);
 
 uint64_t objects_of(const map::Volume& volume);
 void put_limits(Json& json, const map::Limits& limits);  // bw, iops, limitType
+void put_rates(Json& json, const map::Rates& rates);     // those that are set
+void put_temporary_limits(Json& json, const map::Volume& volume);
 std::string_view policy_group(const std::string& name,
                               const map::Template& row);  // placeAll where a place is not set
 

@@ -5,8 +5,8 @@ import { ask, feed } from './api.js';
 import { fullTitleOf, isUnnamed } from './clouds.js';
 import { choiceField, textField } from './dialog.js';
 import { h } from './dom.js';
-import { bytes, shell, span, time, withOptions } from './format.js';
-import { Mistake, exactSize, readBytes, readCount, readName, readSize, readTags } from './input.js';
+import { bytes, count, inUnit, shell, span, time, withOptions } from './format.js';
+import { Mistake, exactSize, readBytes, readCount, readDuration, readName, readSize, readTags } from './input.js';
 import { known, link } from './parts.js';
 import { spaceRemark } from './space.js';
 
@@ -88,53 +88,100 @@ export const resizeVolume = volume => ({
   },
 });
 
-// Only the limits that were edited are sent. Another kind of limit replaces both upper limits.
+// The member in the API, the option of the commands, and the label.
+const rates = [
+  ['iops', 'iops', 'Operations a second, at most'], ['bw', 'bandwidth', 'Bytes a second, at most'],
+  ['readIops', 'read-iops', 'Reads a second, at most'], ['writeIops', 'write-iops', 'Writes a second, at most'],
+  ['readBw', 'read-bandwidth', 'Bytes read a second, at most'], ['writeBw', 'write-bandwidth', 'Bytes written a second, at most'],
+  ['burstIops', 'burst-iops', 'Operations a second in a burst'], ['burstBw', 'burst-bandwidth', 'Bytes a second in a burst'],
+].map(([member, option, label]) => ({ member, option, label, isBytes: option.endsWith('bandwidth') }));
+
+const rateText = ({ isBytes }, value) => isBytes ? inUnit['bytes/s'](value) : count(value);
+
+// The limits of a volume, as pairs for `facts`.
+export const limitFacts = volume => [
+  ...rates.map(rate => [rate.label,
+    volume[rate.member] > 0 && rateText(rate, volume[rate.member]) + (volume.limitType === 'perGiB' ? ' for each GiB' : '')]),
+  ['A burst lasts', volume.burstSeconds && span(volume.burstSeconds)],
+  ['Temporary limits', volume.temporaryLimits && `${limitsText(volume.temporaryLimits)}, until ${time(volume.temporaryLimits.until)}`],
+  ['Limits of its tenant', volume.tenantLimits && limitsText(volume.tenantLimits)],
+];
+
+export const limitsText = limits => [
+  ...rates.filter(rate => limits[rate.member]).map(rate => `${rate.option} ${rateText(rate, limits[rate.member])}`),
+  ...limits.burstSeconds ? [`burst-time ${span(limits.burstSeconds)}`] : [],
+].join(', ') || 'none';
+
+// Only the limits that were edited are sent. Another kind of limit replaces all upper limits.
 function editedLimits(before, values) {
   const edited = name => values[name].trim() !== before[name];
+  const wanted = name => edited(name) || (edited('limitType') && (before[name] !== '' || ['iops', 'bw'].includes(name)));
   const limits = {};
   if (edited('limitType')) limits.limitType = values.limitType;
-  if (edited('limitType') || edited('iops')) limits.iops = readCount('iops', values.iops);
-  if (edited('limitType') || edited('bw')) limits.bw = Number(values.bw) === 0 ? 0 : readBytes('bw', values.bw);
+  for (const { member, isBytes } of rates.filter(rate => wanted(rate.member))) {
+    limits[member] = Number(values[member]) === 0 ? 0 : (isBytes ? readBytes : readCount)(member, values[member]);
+  }
+  if (wanted('burstSeconds')) limits.burstSeconds = Number(values.burstSeconds) === 0 ? 0 : readDuration('burstSeconds', values.burstSeconds)[0];
   if (edited('guaranteedIops')) limits.guaranteedIops = readCount('guaranteedIops', values.guaranteedIops);
   if (Object.keys(limits).length === 0) throw new Mistake('iops', 'The volume has these limits already.');
+  if (values.limitsFor.trim()) [limits.limitsFor] = readDuration('limitsFor', values.limitsFor);
   return limits;
 }
 
 export function limitVolume(volume) {
+  const shown = ({ member, isBytes }) => !(volume[member] > 0) ? '' : isBytes ? exactSize(volume[member]) : String(volume[member]);
   const before = {
-    iops: volume.iops === '-' ? '' : String(volume.iops),
-    bw: volume.bw === '-' ? '' : exactSize(volume.bw),
+    ...Object.fromEntries(rates.map(rate => [rate.member, shown(rate)])),
+    burstSeconds: volume.burstSeconds ? `${volume.burstSeconds}s` : '',
     limitType: volume.limitType,
     guaranteedIops: String(volume.guaranteedIops ?? ''),
+    limitsFor: '',
   };
   return {
     title: `Limits of ${volume.name}`,
     verb: 'Set limits',
     values: before,
     form: () => [
-      textField('iops', 'Operations a second, at most', 'Empty for no limit'),
-      textField('bw', 'Bytes a second, at most', 'For example 200M; empty for no limit'),
-      choiceField('limitType', 'Both limits apply to', [['total', 'the whole volume'], ['perGiB', 'each GiB of its size']]),
+      ...rates.map(({ member, label, isBytes }) => textField(member, label, isBytes ? 'For example 200M; empty for none' : 'Empty for none')),
+      textField('burstSeconds', 'A burst lasts', 'For example 60s'),
+      choiceField('limitType', 'The limits apply to', [['total', 'the whole volume'], ['perGiB', 'each GiB of its size']]),
       textField('guaranteedIops', 'Guaranteed operations a second', 'These do not wait for other volumes; empty for none'),
+      textField('limitsFor', 'Only for this time', 'For example 2h; the edited limits are then for the whole volume. Empty for a permanent change'),
     ],
     check: () => checkUnchanged('Volume', volume),
     plan(values) {
       const limits = editedLimits(before, values);
       const options = {
-        'iops': limits.iops,
-        'bandwidth': 'bw' in limits && exactSize(limits.bw),
+        ...Object.fromEntries(rates.map(({ member, option, isBytes }) =>
+          [option, member in limits && (isBytes ? exactSize(limits[member]) : limits[member])])),
+        'burst-time': 'burstSeconds' in limits && `${limits.burstSeconds}s`,
         'limits': { total: 'total', perGiB: 'per-gib' }[limits.limitType],
         'guaranteed-iops': limits.guaranteedIops,
+        'for': 'limitsFor' in limits && `${limits.limitsFor}s`,
       };
       return {
         call: `VolumeUpdate/${idOf(volume)}`,
         json: limits,
         command: shell(withOptions('sp-volume update', options), volume.name),
+        remark: volume.temporaryLimits && !limits.limitsFor && 'The temporary limits of the volume hold until they end.',
         done: () => `The limits of ${volume.name} are set.`,
       };
     },
   };
 }
+
+export const endTemporaryLimits = volume => ({
+  title: `End the temporary limits of ${volume.name}`,
+  verb: 'End them',
+  values: {},
+  form: () => h('p', 'The volume gets its usual limits at once.'),
+  plan: () => ({
+    call: `VolumeUpdate/${idOf(volume)}`,
+    json: { limitsFor: 0 },
+    command: shell('sp-volume update --for 0', volume.name),
+    done: () => `The temporary limits of ${volume.name} have ended.`,
+  }),
+});
 
 // The commands clone only snapshots. `firstCommands` take the one with the name `snapshot`.
 const clone = (kind, source, content, snapshot, ...firstCommands) => ({

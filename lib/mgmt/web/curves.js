@@ -137,6 +137,7 @@ export function figure(title, what, one) {
 const titles = {
   iops: 'Operations a second', bytes: 'Throughput', latency: 'Mean latency', space: 'Space',
   routes: 'Local reads and direct writes', shared: 'Through shared memory',
+  limits: 'Share of the latency that is waiting for a limit',
 };
 
 // The curves `subject.KIND` of one volume, one disk, or the cluster. `quiet`: others on the page say

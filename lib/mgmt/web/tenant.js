@@ -1,6 +1,7 @@
 // What tenants use of their quotas.
 import { may, whoFeed } from './access.js';
 import { feed } from './api.js';
+import { limitsText } from './changes.js';
 import { h } from './dom.js';
 import { bytes, count } from './format.js';
 import { bar, card, commands, fillTone, known, table } from './parts.js';
@@ -39,6 +40,7 @@ export function tenantsCard() {
       class: 'number',
       cell: ({ usage, quota }) => [text(usage[name]), quota[name] !== null && ` of ${text(quota[name])}`],
     })),
+    { title: 'I/O limits', cell: limitsText },
   ];
   return tenants.data?.length > 0 &&
     card('tenants', 'Tenants', null, known(tenants, rows => table(columns, rows, row => row.name)), commands('sp-tenant list'));

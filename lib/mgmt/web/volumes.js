@@ -3,8 +3,8 @@ import { may, maySetLimits, seesCluster } from './access.js';
 import { askAllAgain, feed, lastAnswer, post } from './api.js';
 import { attachVolume, computerName, detachVolume, deviceAttachments } from './attach.js';
 import {
-  cloneSnapshot, cloneVolume, createVolume, deleteSnapshot, deleteVolume, idOf, limitVolume, resizeVolume,
-  revertVolume, snapshotName,
+  cloneSnapshot, cloneVolume, createVolume, deleteSnapshot, deleteVolume, endTemporaryLimits, idOf, limitFacts,
+  limitVolume, resizeVolume, revertVolume, snapshotName,
 } from './changes.js';
 import { otherTags, purposeOf, subtitleOf, tagList, titleOf } from './clouds.js';
 import { diskTile } from './cluster.js';
@@ -137,6 +137,7 @@ const moveText = move => move &&
 const volumeOffers = volume => offers(
   offer('VolumeUpdate', 'resize', 'Resize', () => resizeVolume(volume)),
   maySetLimits() && offer('VolumeUpdate', 'limits', 'Set limits', () => limitVolume(volume)),
+  maySetLimits() && volume.temporaryLimits && offer('VolumeUpdate', 'end-limits', 'End temporary limits', () => endTemporaryLimits(volume)),
   offer('VolumeUpdate', 'rename', 'Rename', () => renameVolume(volume)),
   moveOf(volume) ? offer('SpVolumeMoveCancel', 'cancel-move', 'Stop the move', () => cancelMove(volume))
     : offer('SpVolumeMove', 'move', 'Move', () => moveVolume(volume)),
@@ -149,6 +150,12 @@ function volumeFeed(name, query) {
   return feed(slot, `SpVolumeOverview/${first ? idOf(first) : encodeURIComponent(name)}`, paging(query), 2);
 }
 
+// The last curve appears only if the volume has waited for a limit in the range of time.
+function loadCurves(id) {
+  const hasWaited = seriesFeed('volume.limits', id).data?.lines.some(line => line.values.some(value => value > 0));
+  return curves('volume', id, ['iops', 'bytes', 'latency', 'routes', ...hasWaited ? ['limits'] : []]);
+}
+
 export function oneVolume({ name: asked, query }) {
   const one = volumeFeed(asked, query), name = one.data?.name ?? asked;
   const there = one.data && one.error?.name !== 'objectDoesNotExist';
@@ -157,19 +164,17 @@ export function oneVolume({ name: asked, query }) {
     return [heading(name, ['#/volumes', 'Volumes']), card('volume', 'The volume', null, empty('This volume was deleted.', sameName))];
   }
   const stored = storedOf(there ? [one.data] : []);
-  const limit = (volume, value, text) => value !== '-' && text(value) + (volume.limitType === 'perGiB' ? ' for each GiB' : '');
   return [
     heading(there ? titleOf(one.data) : name, ['#/volumes', 'Volumes'], there && stateOf(one.data, one.stale), there && volumeOffers(one.data)),
     card('volume', 'The volume', null, known(one, volume => facts([
       ['Size', bytes(volume.size)], ['Stored', stored(volume, 'storedSize')], ['Stored in snapshots', stored(volume, 'snapshotsStoredSize')],
       ['Used by', purposeOf(volume)], ['Template', volume.templateName], ['Moving to', moveText(moveOf(volume))], ['Copies', volume.replication],
       ['Created', time(volume.creationTimestamp)], ['Id', idOf(volume)], ['Tenant', volume.tenant],
-      ['Operations a second, at most', limit(volume, volume.iops, count)],
-      ['Throughput, at most', limit(volume, volume.bw, inUnit['bytes/s'])],
+      ...limitFacts(volume),
       ['Operations a second, at least', volume.guaranteedIops && count(volume.guaranteedIops)], ['Tags', tagList(Object.entries(volume.tags))],
     ])), there && commands(shell('sp-volume show', name))),
     there && [
-      may('GET SpSeries') && card('load', 'Load', rangeButtons(), curves('volume', idOf(one.data), ['iops', 'bytes', 'latency', 'routes'])),
+      may('GET SpSeries') && card('load', 'Load', rangeButtons(), loadCurves(idOf(one.data))),
       usersCard(one), snapshotsCard(one), seesCluster() && placesCard(one),
     ],
   ];

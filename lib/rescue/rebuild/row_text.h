@@ -26,6 +26,8 @@ class RowText {
   void hex(const char* name, uint64_t value) { (*this)(name, value); }
   template <class T>
   void since(uint32_t /*level*/, const char* name, const T& value) {
+    if constexpr (requires { T::first_limit; })
+      if (value.empty()) return;
     (*this)(name, value);
   }
 

@@ -161,6 +161,8 @@ std::string Cluster::configure() {
     create.put_number("size", setup.volume_bytes);
     if (i % 2 == 1)
       create.put_number("guaranteedIops", 100);  // the others have to do with what is left
+    if (i % 3 == 2 && newest_map()->cluster.feature_level >= map::level_of_fine_limits)
+      create.put_number("writeIops", 20'000).put_number("readBw", 1 << 30);
     create.end_object();
     if (wrong = call_now(Management::post("VolumeCreate", create.take())); !wrong.empty())
       return wrong;

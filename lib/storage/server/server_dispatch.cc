@@ -1,8 +1,10 @@
 // Messages that come in: from clients to the primaries, from primaries to the replicas, and answers
 // of these.
+#include "cluster/map/limit_rules.h"
 #include "cluster/map/node_roles.h"
 #include "cluster/wire/absent_messages.h"
 #include "cluster/wire/block_messages.h"
+#include "cluster/wire/charge_messages.h"
 #include "cluster/wire/copy_read_messages.h"
 #include "platform/base/client_id.h"
 #include "platform/base/planted.h"
@@ -39,6 +41,8 @@ void ServerImpl::handle(const Links::Peer& from, wire::Message message) {
   if (((type >= 64 && type < 96) || (type >= 192 && type < 224)) && kind == ServiceKind::server)
     return wire::is_reply(message.type) ? context_.peers.received(from, std::move(message))
                                         : handle_copy(from, std::move(message));
+  if (message.type == MessageType::charge_tenant && kind == ServiceKind::client)
+    return answer_charge(from, message);
   if (message.type == MessageType::ask_usage && kind == ServiceKind::mgmt)
     return answer_usage(from, message);
   if ((message.type == MessageType::retrim || message.type == MessageType::pack) &&
@@ -89,6 +93,28 @@ void ServerImpl::answer_absent(const Links::Peer& from, const wire::Message& mes
       reply.others.push_back(index);
   }
   answer(from.link, message.request, MessageType::absent_reply, reply);
+}
+
+// Amounts that were gathered under other rates could stop the tenant for hours.
+void ServerImpl::answer_charge(const Links::Peer& from, const wire::Message& message) {
+  const map::Map& map = context_.map();
+  const auto body = wire::decode<wire::ChargeTenant>(message.body);
+  if (!body || map.service_of(body->client) != from.identity.service)
+    return context_.links.close(from.link);
+  const auto volume = map.volumes.find(body->volume);
+  const map::Tenant* const tenant =
+      volume == map.volumes.end() ? nullptr : map::limited_tenant_of(map, volume->second);
+  wire::ChargeReply reply;
+  if (tenant != nullptr && tenant->rates == body->rates &&
+      map.attachment(body->volume, body->client) != nullptr) {
+    if (accounts_.size() > map.tenants.size())
+      std::erase_if(accounts_,
+                    [&map](const auto& one) { return !map.tenants.contains(one.first); });
+    const meter::Terms terms = accounts_[tenant->name].charge(
+        {body->volume, body->client}, tenant->rates, body->amounts, host_.clock.now());
+    reply = {terms.users, terms.wait_ns};
+  }
+  answer(from.link, message.request, MessageType::charge_reply, reply);
 }
 
 void ServerImpl::answer_check(const Links::Peer& from, const wire::Message& message) {

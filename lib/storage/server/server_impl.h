@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/meter/tenant_account.h"
 #include "platform/base/checksum.h"
 #include "platform/base/flat_map.h"
 #include "storage/disk/journal_disk.h"
@@ -137,6 +138,7 @@ class ServerImpl final : public Server {
   void serve_client(ClientRequest&& request);
   void answer_digest(const Links::Peer& from, const wire::Message& message);
   void answer_absent(const Links::Peer& from, const wire::Message& message);
+  void answer_charge(const Links::Peer& from, const wire::Message& message);
   void answer_check(const Links::Peer& from, const wire::Message& message);
   void answer_usage(const Links::Peer& from, const wire::Message& message);
   void start_disk_work(const Links::Peer& from, const wire::Message& message);
@@ -208,6 +210,7 @@ class ServerImpl final : public Server {
   bool is_stopping_ = false;
   uint32_t journals_suspending_ = 0;
   SmallRequests small_requests_;
+  std::map<std::string, meter::TenantAccount> accounts_;  // by tenant
   uint64_t fenced_index_ = 0, settled_index_ = 0;
   std::map<std::pair<VolumeId, ClientId>, std::pair<uint32_t, bool>>
       attachments_;               // as last seen: generation, and whether losing it fences

@@ -40,7 +40,8 @@ Result<api::TenantSettings> tenant_settings(const TenantValues& values) {
                                .policies = parse_allowed(values.policies),
                                .hosts = parse_comma_list(values.hosts),
                                .images = parse_comma_list(values.images),
-                               .nodes = parse_allowed_nodes(values.nodes)};
+                               .nodes = parse_allowed_nodes(values.nodes),
+                               .limits = values.limits.wish()};
   SP_TRY(settings.max_bytes, parse_quota(values.max_size, true));
   SP_TRY(settings.max_volumes, parse_quota(values.max_volumes));
   SP_TRY(settings.max_snapshots, parse_quota(values.max_snapshots));
@@ -67,6 +68,15 @@ Cell amount_cell(const api::Value& amounts, std::string_view key) {
   return key == "bytes" ? Cell(Bytes64{number}) : Cell(number);
 }
 
+// "iops=5000,write-bandwidth=104857600", in the units of the API.
+std::string limits_cell(const api::Value& row) {
+  std::vector<std::string> words;
+  for (const map::LimitKind& kind : map::limit_kinds)
+    if (const int64_t* const value = row[kind.member].integer())
+      words.push_back(fmt::format("{}={}", kind.name, *value));
+  return words.empty() ? "-" : fmt::format("{}", fmt::join(words, ","));
+}
+
 std::vector<Cell> tenant_cells(const api::Value& row) {
   std::vector<Cell> cells{row["name"].text_or_empty()};
   for (const char* key : {"bytes", "volumes", "snapshots"}) {
@@ -77,6 +87,7 @@ std::vector<Cell> tenant_cells(const api::Value& row) {
   for (const char* key : {"prefix", "templates", "nodes", "images", "hosts", "policies"})
     cells.emplace_back(comma_list_text(row[key]));
   cells.emplace_back(static_cast<uint64_t>(row["generation"].integer_or_zero()));
+  cells.emplace_back(limits_cell(row));
   return cells;
 }
 
@@ -101,7 +112,8 @@ int list_tenants(Remote& remote, const TenantValues& values) {
                {"images", "IMAGES"},
                {"hosts", "HOSTS"},
                {"policies", "POLICIES"},
-               {"generation", "GENERATION"}});
+               {"generation", "GENERATION"},
+               {"ioLimits", "IO_LIMITS"}});
   if (!values.name.empty()) table.add(tenant_cells(*data));
   for (const api::Value& row : data->elements()) table.add(tenant_cells(row));
   table.print(remote.output);

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "tools/cli/remote.h"
+#include "tools/cli/volume_options.h"
 
 namespace sp::cli {
 
@@ -14,6 +15,7 @@ struct TenantValues {
   bool force = false, keep_access = false, merge = false;
   std::vector<std::string> volumes;
   Confirmation confirmation;
+  LimitOptions limits;
 };
 
 int list_tenants(Remote& remote, const TenantValues& values);

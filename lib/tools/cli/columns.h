@@ -15,7 +15,11 @@ inline constexpr char volume[] =
     "name NAME, globalId ID, size SIZE size, objectsCount OBJECTS number, templateName TEMPLATE, "
     "replication COPIES number, placeAll PLACE_ALL, placeTail PLACE_TAIL, placeHead PLACE_HEAD, "
     "iops IOPS number, bw BANDWIDTH size, creationTimestamp CREATED time, tags TAGS tags, "
-    "parentName PARENT, limitType LIMITS, guaranteedIops GUARANTEED number";
+    "parentName PARENT, limitType LIMITS, guaranteedIops GUARANTEED number, "
+    "readIops READ_IOPS number, writeIops WRITE_IOPS number, readBw READ_BANDWIDTH size, "
+    "writeBw WRITE_BANDWIDTH size, burstIops BURST_IOPS number, burstBw BURST_BANDWIDTH size, "
+    "burstSeconds BURST_SECONDS number, temporaryLimits TEMPORARY tags, "
+    "temporaryUntil=temporaryLimits.until TEMPORARY_UNTIL time";
 inline constexpr char snapshots[] =
     "name NAME, onVolume VOLUME, size SIZE size, creationTimestamp CREATED time, "
     "targetDeleteDate DELETED_AT time, globalId ID, templateName TEMPLATE, tags TAGS tags";
@@ -52,7 +56,10 @@ inline constexpr char templates[] =
     "placeHead PLACE_HEAD, size SIZE size, iops IOPS number, bw BANDWIDTH size, "
     "limitType LIMITS, guaranteedIops GUARANTEED number, erasure=erasure.scheme ERASURE, "
     "erasureAfterMs=erasure.afterMs AFTER milliseconds, erasureRate=erasure.rate RATE size, "
-    "minCopies MIN_COPIES number";
+    "minCopies MIN_COPIES number, "
+    "readIops READ_IOPS number, writeIops WRITE_IOPS number, readBw READ_BANDWIDTH size, "
+    "writeBw WRITE_BANDWIDTH size, burstIops BURST_IOPS number, burstBw BURST_BANDWIDTH size, "
+    "burstSeconds BURST_SECONDS number";
 inline constexpr char template_status[] =
     "name NAME, volumesCount VOLUMES number, volumesSize VOLUMES_SIZE size, "
     "capacityPlaceAll=stored.capacity CAPACITY size, availablePlaceAll=stored.free FREE size, "

@@ -1,4 +1,4 @@
-// Limits and tags of a volume on the command line: --iops, --bandwidth, --limits; --tag.
+// Limits and tags of a volume on the command line: --iops, --bandwidth and the like; --tag.
 #pragma once
 #include <optional>
 #include <string>
@@ -10,14 +10,20 @@
 namespace sp::cli {
 
 struct LimitOptions {
-  std::optional<uint64_t> iops, bandwidth, guaranteed;
+  std::array<std::optional<uint64_t>, map::limit::burst_s> rates;  // by map::limit
+  std::chrono::milliseconds burst_time{-1};                        // negative: not given
+  std::optional<uint64_t> guaranteed;
   std::string type;  // total, per-gib; empty: not given
 
-  bool any() const { return iops || bandwidth || guaranteed || !type.empty(); }
+  bool any() const { return !wish().empty(); }
   void add(Options& verb, const char* of);  // of what, as help has it: "of operations a second, OF"
+  void add_fine(Options& verb);             // reads, writes and bursts
   void add_kinds(Options& verb);            // --limits, --guaranteed-iops
   api::LimitsWish wish() const;
 };
+
+// Code::invalid, with the name of the option, unless `length` is a number of seconds up to `max_s`.
+Status check_seconds(const char* option, std::chrono::milliseconds length, uint32_t max_s);
 
 struct VolumeOptions {
   LimitOptions limits;

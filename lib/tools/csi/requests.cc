@@ -6,6 +6,7 @@
 #include <cctype>
 
 #include "backup/volumecare/point.h"
+#include "cluster/map/limit_rules.h"
 #include "platform/base/reason.h"
 #include "platform/base/units.h"
 #include "tools/csi/names.h"
@@ -26,18 +27,25 @@ bool read_metadata(std::string_view key, const std::string& value, api::Schema::
   return true;
 }
 
+Result<uint64_t> parse_limit(const map::LimitKind& kind, const std::string& value) {
+  if (kind.unit == map::LimitUnit::operations) return parse_number(value, kind.max());
+  if (kind.unit == map::LimitUnit::bytes) return parse_size(value);
+  SP_TRY(const auto length, parse_duration(value));
+  return static_cast<uint64_t>(std::chrono::ceil<std::chrono::seconds>(length).count());
+}
+
 Status read_setting(const std::string& key, const std::string& value, VolumeSettings& settings) {
   if (value.empty()) return Error(Code::invalid, "give a value, or leave it out");
+  const auto* const kind = std::ranges::find(map::limit_kinds, key, &map::LimitKind::name);
   if (key == "template") {
     settings.template_name = value;
   } else if (key == "vc-policy") {
     settings.tags[care::tag::policy] = value;
-  } else if (key == "iops") {
-    SP_TRY(const uint64_t count, parse_number(value, UINT32_MAX));
-    settings.limits.iops = api::Fields::Limit{count};
-  } else if (key == "bandwidth") {
-    SP_TRY(const uint64_t bytes, parse_size(value));
-    settings.limits.bandwidth = api::Fields::Limit{bytes};
+  } else if (key == map::class_tag) {
+    settings.tags[map::class_tag] = value;
+  } else if (kind != map::limit_kinds.end()) {
+    SP_TRY(const uint64_t amount, parse_limit(*kind, value));
+    settings.limits[kind - map::limit_kinds.begin()] = api::Fields::Limit{amount};
   } else if (key == "guaranteed-iops") {
     SP_TRY(settings.limits.guaranteed_iops, parse_number(value, map::guaranteed_iops_max));
   } else if (key == "limits") {
@@ -46,7 +54,8 @@ Status read_setting(const std::string& key, const std::string& value, VolumeSett
     settings.limits.type = value == "total" ? "total" : "perGiB";
   } else {
     return Error(Code::invalid,
-                 "it is unknown; use template, vc-policy, iops, bandwidth, guaranteed-iops, limits "
+                 "it is unknown; use template, vc-policy, qc, iops, bandwidth, the same two with "
+                 "read-, write- or burst- in front, burst-time, guaranteed-iops, limits "
                  "or csi.storage.k8s.io/fstype");
   }
   return {};
@@ -117,7 +126,7 @@ Status VolumeSettings::read(const Parameters& parameters) {
     if (Status status = read_setting(pair.first, pair.second, *this); !status.ok())
       return std::move(status).error().with(fmt::format("parameter '{}'", pair.first));
   }
-  if (limits.type && !limits.iops && !limits.bandwidth)
+  if (limits.type && !limits.has_rates())
     return Error(Code::invalid, "parameter 'limits': give iops or bandwidth too");
   return {};
 }

@@ -36,6 +36,7 @@ enum Name : uint8_t {
   write_pieces,
   direct_writes,
   shared_bytes,
+  limited_s,
   oldest_s,
   used,
   capacity,
@@ -75,6 +76,7 @@ constexpr LoadInput load_inputs[] = {
     {"sp_volume_local_reads_overdue_total", figure::refused},
     {"sp_volume_write_pieces_total", figure::write_pieces},
     {"sp_volume_direct_writes_total", figure::direct_writes},
+    {"sp_volume_limit_wait_seconds_total", figure::limited_s},
     {"sp_volume_oldest_request_seconds", figure::oldest_s},
     {"sp_disk_read_ops_total", figure::reads},
     {"sp_disk_write_ops_total", figure::writes},
@@ -218,6 +220,12 @@ LiveCurve LoadHistory::curve(const std::string& what, const std::string& subject
   }
   const std::string key = what.substr(0, what.find('.')) + ' ' + subject;
   if (watched_ms_.size() < load_volumes_max || watched_ms_.contains(key)) watched_ms_[key] = now_ms;
+  if (what == "volume.limits") {
+    curve.lines["waiting"] = values_of(key, [](const Figures& row) {
+      const double all_s = row[figure::read_s] + row[figure::write_s];
+      return all_s > 0 ? std::min(row[figure::limited_s] / all_s, 1.0) : std::nan("");
+    });
+  }
   for (const LoadLine& line : load_lines_of(what)) {
     curve.lines[line.name] = values_of(key, [&line](const Figures& row) {
       const double divisor = line.divisor == figure::none ? 1 : row[line.divisor];

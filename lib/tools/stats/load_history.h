@@ -19,7 +19,7 @@ class LoadHistory {
   // `subject`: the global id of a volume, the number of a disk, or empty.
   meter::LiveCurve curve(const std::string& what, const std::string& subject, int64_t now_ms);
 
-  using Figures = std::array<double, 17>;  // counters are per second
+  using Figures = std::array<double, 18>;  // counters are per second
 
  private:
   struct Scrape {

@@ -16,6 +16,17 @@ void add_slow(Samples& out, const Labels& labels, const meter::Traffic& traffic)
     out.add(Metric::volume_slow, labels.with("over", bounds[i]), traffic.slow[i]);
 }
 
+void add_limits(Samples& out, const Labels& labels, const meter::LimitFigures& figures) {
+  for (size_t which = 0; which < map::limit::burst_s; ++which) {
+    const uint64_t waited_ns = which < map::limit::gauge_count ? figures.waited_ns[which] : 0;
+    if (figures.rates[which] == 0 && waited_ns == 0) continue;
+    const Labels own = labels.with("limit", map::limit_kinds[which].name);
+    if (figures.rates[which] != 0) out.add(Metric::volume_limit, own, figures.rates[which]);
+    if (which < map::limit::gauge_count)
+      out.add(Metric::volume_limit_wait_seconds, own, of_ns(waited_ns));
+  }
+}
+
 void add_volume(Samples& out, const Labels& service, ClusterId cluster,
                 const meter::Snapshot::Volume& volume) {
   const meter::VolumeFigures& figures = volume.figures;
@@ -44,6 +55,11 @@ void add_volume(Samples& out, const Labels& service, ClusterId cluster,
   out.add(Metric::volume_errors, labels, figures.errors);
   add_slow(out, labels.with("op", "read"), figures.reads);
   add_slow(out, labels.with("op", "write"), figures.writes);
+  const std::string tenant = figures.tenant.text(), machine = figures.machine.text();
+  if (!tenant.empty() || !machine.empty())
+    out.add(Metric::volume_owner, labels.with("tenant", tenant).with("machine", machine), 1);
+  add_limits(out, labels.with("of", "volume"), figures.limits);
+  add_limits(out, labels.with("of", "tenant"), figures.tenant_limits);
   out.add(Metric::volume_inflight, labels, figures.in_flight);
   out.add(Metric::volume_oldest_request_seconds, labels, of_ms(figures.oldest_ms));
 }

@@ -16,6 +16,10 @@ struct Busy {
   // Of a server, `local_reads` are those that it has answered as a copy.
   double read_pieces = 0, local_reads = 0, refused = 0, write_pieces = 0, direct_writes = 0;
   std::map<std::string, double> shared_paths;  // by service
+  std::string tenant, machine;
+  double limited_s = 0;                      // the part of `seconds` that was spent on waiting
+  std::map<std::string, double> waited_for;  // the same, by limit
+  double limited_share() const { return seconds > 0 ? std::min(limited_s / seconds, 1.0) : 0; }
   double latency_s() const { return ended > 0 ? seconds / ended : 0; }
 };
 
@@ -64,6 +68,7 @@ const TopView& view_named(const std::string& name) {
                                     {"sp_volume_write_bytes_total", &Busy::bytes_written},
                                     {"sp_volume_read_seconds_total", &Busy::seconds},
                                     {"sp_volume_write_seconds_total", &Busy::seconds},
+                                    {"sp_volume_limit_wait_seconds_total", &Busy::limited_s},
                                     {"sp_volume_inflight", &Busy::open},
                                     {"sp_volume_oldest_request_seconds", &Busy::oldest_s}}},
                                   {"disks",
@@ -125,6 +130,10 @@ std::map<std::string, Busy> rows_of(const Interval& node, const TopView& view) {
   for (const Sample& sample : node.after) {
     if (view.name == "volumes" && sample.name == "sp_volume_open")
       rows[sample.label("id")].name = sample.label("name");
+    if (view.name == "volumes" && sample.name == "sp_volume_owner") {
+      rows[sample.label("id")].tenant = sample.label("tenant");
+      rows[sample.label("id")].machine = sample.label("machine");
+    }
     if (!is_fed(sample)) continue;
     const std::string service = sample.label("service");
     if (view.name == "servers" && !service.starts_with("server")) continue;
@@ -137,6 +146,9 @@ std::map<std::string, Busy> rows_of(const Interval& node, const TopView& view) {
       if (feed.series != sample.name || (!feed.op.empty() && feed.op != sample.label("op")))
         continue;
       if (feed.into == &Busy::read_pieces) row.shared_paths[service] = shared_paths[service];
+      if (feed.into == &Busy::limited_s && rise > 0)
+        row.waited_for[(sample.label("of") == "tenant" ? "tenant:" : "") + sample.label("limit")] +=
+            rise;
       if (feed.into == &Busy::oldest_s)
         row.oldest_s = std::max(row.oldest_s, sample.value);
       else
@@ -149,6 +161,7 @@ std::map<std::string, Busy> rows_of(const Interval& node, const TopView& view) {
 // What has not ended for long is slower than anything that has.
 double rank_of(const Busy& row, const std::string& sort) {
   if (sort == "latency") return std::max(row.latency_s(), row.oldest_s);
+  if (sort == "limited") return row.limited_share();
   return sort == "bytes" ? row.bytes_read + row.bytes_written : row.reads + row.writes;
 }
 
@@ -164,9 +177,26 @@ void add_route_cells(std::vector<cli::Cell>& cells, const Busy& row) {
                              percent(row.direct_writes, row.write_pieces), whole(paths)});
 }
 
+void add_limit_cells(std::vector<cli::Cell>& cells, const Busy& row) {
+  const auto or_none = [](const std::string& text) { return text.empty() ? "-" : text; };
+  const auto longest =
+      std::ranges::max_element(row.waited_for, {}, [](const auto& one) { return one.second; });
+  cells.insert(cells.end(),
+               {or_none(row.tenant), or_none(row.machine), whole(100 * row.limited_share()),
+                or_none(longest == row.waited_for.end() ? "" : longest->first)});
+}
+
+// With the feeds of its routes.
+TopView whole_view(const std::string& name) {
+  if (name == "threads")
+    return {"threads", "thread", {}, {{"sp_client_thread_cpu_seconds_total", &Busy::cpu_s}}};
+  TopView view = view_named(name);
+  for (const Feed& feed : route_feeds(view.name)) view.feeds.push_back(feed);
+  return view;
+}
+
 cli::Table thread_table(const std::vector<Interval>& nodes, size_t rows_max) {
-  const TopView view{
-      "threads", "thread", {}, {{"sp_client_thread_cpu_seconds_total", &Busy::cpu_s}}};
+  const TopView view = whole_view("threads");
   const auto number = [](const std::string& text) {
     return whole(std::strtod(text.c_str(), nullptr));
   };
@@ -187,11 +217,10 @@ cli::Table thread_table(const std::vector<Interval>& nodes, size_t rows_max) {
 
 cli::Table top_table(const std::vector<Interval>& nodes, const TopChoice& choice) {
   if (choice.view == "threads") return thread_table(nodes, choice.rows_max);
-  TopView view = view_named(choice.view);
+  const TopView view = whole_view(choice.view);
   const bool has_names = !view.column.key.empty();
-  const bool has_cpu = view.feeds.back().into == &Busy::cpu_s;
-  const std::vector<Feed> routes = route_feeds(view.name);
-  view.feeds.insert(view.feeds.end(), routes.begin(), routes.end());
+  const bool has_cpu = std::ranges::count(view.feeds, &Busy::cpu_s, &Feed::into) > 0;
+  const bool has_routes = !route_feeds(view.name).empty();
   std::multimap<double, std::vector<cli::Cell>, std::greater<>> ranked;
   for (const Interval& node : nodes) {
     if (node.after.empty()) continue;
@@ -206,7 +235,8 @@ cli::Table top_table(const std::vector<Interval>& nodes, const TopChoice& choice
                     cli::Bytes64{whole(row.bytes_read)}, cli::Bytes64{whole(row.bytes_written)},
                     whole(row.latency_s() * 1e6), whole(row.open), whole(row.oldest_s * 1e3)});
       if (has_cpu) cells.emplace_back(whole(row.cpu_s * 100));
-      if (!routes.empty()) add_route_cells(cells, row);
+      if (has_routes) add_route_cells(cells, row);
+      if (view.name == "volumes") add_limit_cells(cells, row);
       ranked.emplace(rank_of(row, choice.sort), std::move(cells));
     }
   }
@@ -216,17 +246,29 @@ cli::Table top_table(const std::vector<Interval>& nodes, const TopChoice& choice
       {"inflight", "OPEN"},    {"oldestMs", "OLDEST_MS"}};
   if (has_names) columns.insert(columns.begin(), view.column);
   if (has_cpu) columns.push_back({"cpuPercent", "CPU_%"});
-  if (!routes.empty()) {
+  if (has_routes) {
     columns.push_back(view.name == "servers" ? cli::Column{"copyPercent", "COPY_%"}
                                              : cli::Column{"localPercent", "LOCAL_%"});
     columns.insert(
         columns.end(),
         {{"refused", "REFUSED/S"}, {"directPercent", "DIRECT_%"}, {"sharedMemoryPaths", "SHM"}});
   }
+  if (view.name == "volumes")
+    columns.insert(columns.end(), {{"tenant", "TENANT"},
+                                   {"machine", "MACHINE"},
+                                   {"limitedPercent", "LIMITED_%"},
+                                   {"limitedBy", "LIMITED_BY"}});
   cli::Table table(std::move(columns));
   for (auto& [rank, cells] : ranked)
     if (table.rows() < choice.rows_max) table.add(std::move(cells));
   return table;
+}
+
+std::set<std::string> series_of(const TopChoice& choice) {
+  std::set<std::string> names{"sp_service_up", "sp_shared_memory_paths"};
+  if (choice.view == "volumes") names.insert({"sp_volume_open", "sp_volume_owner"});
+  for (const Feed& feed : whole_view(choice.view).feeds) names.insert(feed.series);
+  return names;
 }
 
 std::vector<std::string> silent_services(const std::vector<Sample>& samples) {

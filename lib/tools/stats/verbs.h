@@ -27,6 +27,7 @@ struct TopOptions {
   std::chrono::milliseconds interval{1000};
   std::optional<uint64_t> count;  // of tables; none: until a signal
   bool batch = false;
+  std::optional<int64_t> at_ms;  // since 1970: one table of the interval that has ended then
   cli::OutputOptions output;
 };
 // Code::unreachable: no node has answered for the last table.
