@@ -33,6 +33,7 @@ parts=( # name, whether it needs root, command, title (none if the command print
   "erasure||erasure.sh|Erasure coding"
   "scrub||scrub.sh|Scrubbing"
   "limits||limits_bench.sh|Limits and neighbours"
+  "sold|root|sold_limits.sh|Limits as fio gets them"
   "failures|root|failure.sh|Failures"
   "networks|root|networks|Networks"
   "volumes||volumes|Many volumes, many clients"

@@ -97,7 +97,9 @@
   X(LinkSurvey) \
   X(LinkRow) \
   X(AskLogs) \
-  X(LogsReply)
+  X(LogsReply) \
+  X(ChargeTenant) \
+  X(ChargeReply)
 
 #define SP_UNFUZZED_BODIES(X) \
   X(DetourOpen) \

@@ -6,6 +6,7 @@
 #include "cluster/stripe/rows.h"
 #include "cluster/wire/absent_messages.h"
 #include "cluster/wire/beacon_messages.h"
+#include "cluster/wire/charge_messages.h"
 #include "cluster/wire/check_messages.h"
 #include "cluster/wire/copy_note.h"
 #include "cluster/wire/copy_read_messages.h"

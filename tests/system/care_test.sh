@@ -132,7 +132,7 @@ sp-vcctl revert vmid=9 "$undo" --yes >/dev/null 2>&1
 sp-volume export x | cmp - second
 
 # The API has a short way for just the members that sp-vcctl asks for.
-members='["visibleVolumeId","name","globalId","templateName","size","tags","creationTimestamp","targetDeleteDate","iops","bw","limitType","guaranteedIops"]'
+members='["visibleVolumeId","name","globalId","templateName","size","tags","creationTimestamp","targetDeleteDate","iops","bw","limitType","guaranteedIops","readIops","writeIops","readBw","writeBw","burstIops","burstBw","burstSeconds","olderThanLoss","standsOnLoss","tenant","tenantGeneration"]'
 listed() { curl -fsS -G -H "Authorization: Storpool v1:$(cat cluster/token)" --data-urlencode "json={\"members\":$2}" "http://127.0.0.$active:$((port + 1))/ctrl/1.0/$1" | jq -S .data; }
 active=$(sp-status --json | jq .cluster.activeMgmt)
 for list in VolumesList SnapshotsList; do

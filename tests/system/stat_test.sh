@@ -81,6 +81,8 @@ looks=60 wait_for 'top | jq -e ".[0] | .localPercent > 90 and .sharedMemoryPaths
 looks=60 wait_for 'top nodes | jq -e "length == 3 and .[0].node == 2 and .[0].latencyUs > 0" >/dev/null'
 looks=60 wait_for 'top servers | jq -e "length == 3 and .[0].reads > 0" >/dev/null'
 looks=60 wait_for 'top disks -n 2 | jq -e "length == 2" >/dev/null'
+sp-volume update work --read-iops 20 --for 1h --tag vmid=7 >/dev/null
+looks=60 wait_for 'top --sort limited | jq -e ".[0] | .machine == \"vmid=7\" and .limitedPercent > 50 and .limitedBy == \"read-iops\"" >/dev/null'
 kill "$bench"
 wait "$bench" || true
 bench=''

@@ -83,9 +83,9 @@ change_a_volume() { # name
   finish
   volume_has "$volume" '.size == 16777216'
   shows 'text("#volume").includes("16 MiB")'
-  begin limits iops=500 bw=1.5M guaranteedIops=20
+  begin limits iops=500 bw=1.5M guaranteedIops=20 writeBw=1M burstBw=2M burstSeconds=1m
   finish
-  volume_has "$volume" '.iops == 500 and .bw == 1572864 and .guaranteedIops == 20'
+  volume_has "$volume" '.iops == 500 and .bw == 1572864 and .guaranteedIops == 20 and .writeBw == 1048576 and .burstSeconds == 60'
   shows 'text("#volume").includes("1.5 MiB/s")'
   begin limits iops=0
   click 'option[value=perGiB]'

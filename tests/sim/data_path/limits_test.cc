@@ -3,13 +3,14 @@
 
 #include "access/client/urgency.h"
 #include "access/client/withdrawal.h"
+#include "cluster/map/limit_rules.h"
 #include "rig.h"
 
 namespace sp::sim {
 namespace {
 
 struct LimitsRig : Rig {
-  LimitsRig() : Rig(quiet()) {}
+  explicit LimitsRig(ClusterOptions options = quiet()) : Rig(std::move(options)) {}
   void limit(uint64_t iops, uint64_t bytes_per_second) {
     map::UpdateVolume update;
     update.volume = clients[0].volume_id;
@@ -18,10 +19,10 @@ struct LimitsRig : Rig {
     world.run_for(milliseconds(100));
   }
   // Of `depth` at a time, each followed by the next.
-  void load(uint32_t depth, size_t blocks) {
-    data_ = Buffer::allocate(blocks * limits::block_bytes);
+  void load(uint32_t depth, size_t blocks, size_t client = 0) {
+    if (data_.size() == 0) data_ = Buffer::allocate(blocks * limits::block_bytes);
     encode_stamp(data_.mutable_bytes().first(limits::block_bytes), {clients[0].volume_id, 0}, 1);
-    for (uint32_t i = 0; i < depth; ++i) next(i);
+    for (uint32_t i = 0; i < depth; ++i) next(i, client);
   }
   uint64_t ended_in(io::Duration time) {
     const uint64_t before = ended_;
@@ -31,18 +32,18 @@ struct LimitsRig : Rig {
   uint64_t ended_of_first_eight = 0;  // lanes
 
  private:
-  void next(uint32_t lane) {
-    const auto done = [this, lane](const Status& status) {
+  void next(uint32_t lane, size_t client) {
+    const auto done = [this, lane, client](const Status& status) {
       CHECK(status.ok());
       ++ended_;
       if (lane < 8) ++ended_of_first_eight;
-      next(lane);
+      next(lane, client);
     };
     const uint64_t offset = lane * data_.size();
     if (lane % 2 == 0)
-      clients[0].volume->read(offset, data_.mutable_bytes(), done);
+      clients[client].volume->read(offset, data_.mutable_bytes(), done);
     else
-      clients[0].volume->write(offset, data_.bytes(), done);
+      clients[client].volume->write(offset, data_.bytes(), done);
   }
   Buffer data_;
   uint64_t ended_ = 0;
@@ -65,6 +66,40 @@ TEST_CASE("a limited volume stays within two per cent of its limit, also when th
   CHECK(within(rig.ended_in(seconds(2)), 2048));
   rig.limit(0, 0);
   CHECK_GT(rig.ended_in(seconds(1)), 5000);
+}
+
+TEST_CASE("the limit of a tenant holds over three hosts, also when one or its server fails") {
+  ClusterOptions options = quiet();
+  options.clients = 3;
+  LimitsRig rig(options);
+  REQUIRE(rig.world.run_until(
+      [&] { return std::ranges::all_of(rig.clients, [](auto& one) { return one.session != 0; }); },
+      seconds(10)));
+  REQUIRE(rig.control.agree(map::PutTenant{{.name = "acme", .rates = {{300}}}}).ok());
+  for (const ClientProcess& client : rig.clients)
+    REQUIRE(rig.control.agree(map::SetVolumeTenant{client.volume_id, "acme"}).ok());
+  rig.world.run_for(milliseconds(500));
+  for (size_t client = 0; client < 3; ++client) rig.load(8, 1, client);
+  rig.world.run_for(seconds(1));
+  CHECK(within(rig.ended_in(seconds(3)), 900));
+  CHECK(rig.clients[0].volume->waits_for().find("limits of the tenant") != std::string::npos);
+  rig.end_client(rig.clients[2], Death::silent);
+  rig.world.run_for(milliseconds(500));
+  CHECK(within(rig.ended_in(seconds(3)), 900));
+  const ServiceId accountant = map::accountant_of(rig.control.map(), "acme")->id;
+  rig.end_server(*std::ranges::find(rig.servers, accountant, &ServerProcess::id), Death::silent);
+  rig.world.run_for(seconds(4));
+  CHECK(within(rig.ended_in(seconds(3)), 900));
+}
+
+TEST_CASE("a small read does not wait behind large writes that a limit holds back") {
+  LimitsRig rig;
+  rig.limit(0, 256 << 10);
+  const Buffer large = Buffer::zeroed(1 << 20);
+  for (int i = 0; i < 4; ++i) rig.clients[0].volume->write(1 << 20, large.bytes(), [](Status) {});
+  const io::Instant begun = rig.world.now();
+  CHECK_EQ(rig.content(0), 0);
+  CHECK(rig.world.now() - begun < milliseconds(500));
 }
 
 TEST_CASE("a lock and the writes of its block do not wait for what a limit holds back") {

@@ -147,14 +147,17 @@ std::vector<Operation> operations_on_rows() {
   const std::string update = "VolumeUpdate/~%";
   const std::string far_and_larger = R"({"template":"far","size":12582912})";
   return {
-      {"grow", posts(update, R"({"size":12582912})"), [](Picture& p) { resize_to(p, 3); }},
+      // Temporary limits never become those of the volume.
+      {"grow", posts(update, R"({"size":12582912,"iops":900,"limitsFor":2})"),
+       [](Picture& p) { resize_to(p, 3); }},
       {"shrink", posts(update, R"({"size":4194304,"shrinkOk":true})"),
        [](Picture& p) { resize_to(p, 1); }},
       {"rename and limit",
-       posts(update, R"({"rename":"w","iops":500})"),
+       posts(update, R"({"rename":"w","iops":500,"writeIops":400})"),
        [](Picture& p) {
          p.volume.name = "w";
          p.iops = 500;
+         p.write_iops = 400;
        },
        {}},
       {"give to a tenant",

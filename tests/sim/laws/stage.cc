@@ -40,9 +40,10 @@ std::string Picture::text() const {
   std::multiset<std::string> rows{stage_row_text(old)};
   for (const Row& row : others) rows.insert(stage_row_text(row));
   const bool is_gone = volume.place == Place::gone;
-  return fmt::format("{} iops {}, tenant '{}', writer '{}', reader '{}'; {} of {} copies; {}",
-                     stage_row_text(volume), is_gone ? 0 : iops, is_gone ? "" : tenant, writer,
-                     reader, min_copies, copies, fmt::join(rows, ""));
+  return fmt::format("{} iops {}/{}, tenant '{}', writer '{}', reader '{}'; {} of {} copies; {}",
+                     stage_row_text(volume), is_gone ? 0 : iops, is_gone ? 0 : write_iops,
+                     is_gone ? "" : tenant, writer, reader, min_copies, copies,
+                     fmt::join(rows, ""));
 }
 
 ClusterSetup Stage::setup() {
@@ -66,7 +67,7 @@ Status Stage::build() {
   visitor_.emplace(one.cluster, 0, one.advance());
   SP_CHECK(one.post("VolumeTemplateCreate",
                     R"({"name":"far","placeAll":"all","replication":3,"diskSets":2})"));
-  SP_CHECK(one.post("SpTenantCreate", R"({"name":"acme"})"));
+  SP_CHECK(one.post("SpTenantCreate", R"({"name":"acme","iops":800})"));
   SP_CHECK(one.post("VolumeCreate", R"({"name":"alien","template":"work","size":4194304})"));
   SP_CHECK(fill("alien", 1, 3));
   SP_CHECK(one.post("VolumeFreeze/alien"));
@@ -176,6 +177,7 @@ Result<Picture> Stage::take_picture() {
     SP_CHECK(read_content(listed, row));
     if (!is_the_volume) continue;
     picture.iops = listed["iops"].integer_or_zero();
+    picture.write_iops = listed["writeIops"].integer_or_zero();
     picture.tenant = listed["tenant"].text_or_empty();
   }
   return picture;

@@ -24,7 +24,7 @@ struct Picture {
 
   Row volume{"v", false, 2, 2, 2}, old{"old", true, 2, 1, 1};
   std::vector<Row> others{{"alien", true, 1, 3, 0}};
-  int64_t iops = 0;                    // of the volume
+  int64_t iops = 0, write_iops = 0;    // of the volume
   int64_t copies = 3, min_copies = 2;  // of the template "work"
   std::string tenant;
   std::string writer, reader;  // the names of the holders that are served

@@ -33,6 +33,12 @@ Status set_limit(Case& one, const char* json) {
   return {};
 }
 
+Status limit_tenant(Case& one) {
+  SP_CHECK(one.post("SpTenantCreate", R"({"name":"acme","bw":8192})"));
+  SP_CHECK(one.post("SpVolumeSetTenant/volume1", R"({"tenant":"acme","keepAccess":true})"));
+  return {};
+}
+
 Status move_slowly(Case& one) {
   SP_CHECK(fill_other_volume(one));
   const ClusterSetup& setup = one.cluster.setup;
@@ -70,8 +76,7 @@ const std::vector<HarmlessLoad>& harmless_loads() {
       {"no load", {}, [](Case& one) { return one.cluster.stop_work(), Status(); }},
       {"limit of operations", queue_deeply,
        [](Case& one) { return set_limit(one, R"({"iops":2})"); }},
-      {"limit of bandwidth", queue_deeply,
-       [](Case& one) { return set_limit(one, R"({"bw":8192})"); }},
+      {"limit of a tenant's bandwidth", queue_deeply, limit_tenant},
       {"deep queue", queue_deeply},
       {"slow move", {}, move_slowly},
       {"scrub", {}, scrub_all},

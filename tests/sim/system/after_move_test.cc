@@ -130,7 +130,10 @@ TEST_CASE("a volume keeps its limits and its tenant in another member, and on it
     SystemRig::ok(rig.post(member, "SpTenantCreate", R"({"name":"acme"})"));
   const std::string id = rig.create(0, "disk");
   const char* settings = R"({"iops":700,"bw":3145728,"guaranteedIops":50})";
-  SUBCASE("limits of the whole volume") {}
+  SUBCASE("limits of the whole volume") {
+    SystemRig::ok(rig.post(0, "VolumeUpdate/disk", R"({"readIops":600})"));
+    SystemRig::ok(rig.post(0, "VolumeUpdate/disk", R"({"iops":800,"limitsFor":86400})"));
+  }
   SUBCASE("limits for each GiB") { settings = R"({"iops":2.5,"bw":65536,"limitType":"perGiB"})"; }
   SUBCASE("no limits") { settings = R"({"iops":0})"; }
   SystemRig::ok(rig.post(0, "VolumeUpdate/disk", settings));
@@ -148,7 +151,7 @@ TEST_CASE("a volume keeps its limits and its tenant in another member, and on it
     rig.until_moved(id, to);
     CHECK(rig.row_in(to, id)->limits == limits);
     const api::Value after = described(to, "Volume/disk");
-    for (const char* member : {"iops", "bw", "limitType", "guaranteedIops"})
+    for (const char* member : {"iops", "bw", "limitType", "guaranteedIops", "temporaryLimits"})
       CHECK_EQ(api::to_json(after[member]), api::to_json(before[member]));
     CHECK_EQ(after["tenant"].text_or_empty(), "acme");
     CHECK_EQ(described(to, "Snapshot/monday")["tenant"].text_or_empty(), "acme");

@@ -111,7 +111,12 @@ constexpr std::string_view kinds[] = {
     "missingTargetDrives=[0..4095];snapshot=bool;softEjectingDrives=[0..4095];"
     "status='up'|'up soon'|'data lost'|'down';syncingDataBytes=int;syncingMetaObjects=int;"
     "upSoonChainsCount=int",
-    "VolumeSummary;busy?=str;bw='-'|1..;clusterId?=lid;clusterName?=cluster;creationTimestamp=int;"
+    // Ours alone.
+    "FineLimits;readIops?=1..;writeIops?=1..;readBw?=1..;writeBw?=1..;burstIops?=1..;burstBw?=1..;"
+    "burstSeconds?=1..",
+    "TemporaryLimits;+FineLimits;iops?=1..;bw?=1..;until=int",
+    "VolumeSummary;+FineLimits;temporaryLimits?=TemporaryLimits;"
+    "busy?=str;bw='-'|1..;clusterId?=lid;clusterName?=cluster;creationTimestamp=int;"
     "globalId=gid;iops='-'|1..;limitType?='total'|'perGiB';name=volume|snapshot;"
     "objectsCount=int;"
     "parentName=''|volume|snapshot;placeAll=placement;placeHead=placement;placeTail=placement;"
@@ -141,7 +146,8 @@ constexpr std::string_view kinds[] = {
     "iSCSIController;controllerId=0..4095;interfaces?=[iSCSIInterface];status=str",
     "iSCSIInterface;MAC=str;interfaceName=str;port=int;resolveInterfaceName=str;state=str",
     "SpaceEstInternal;u1=int;u2=int;u3=int",
-    "VolumeTemplateDesc;bw='-'|1..;iops='-'|1..;limitType?='total'|'perGiB';name=template;"
+    "VolumeTemplateDesc;+FineLimits;"
+    "bw='-'|1..;iops='-'|1..;limitType?='total'|'perGiB';name=template;"
     "parentName=''|volume;placeAll=placement;placeHead=placement;placeTail=placement;"
     "replication='-'|1..4;reuseServer?=bool;size='-'|size;minCopies?=1..4;minCopiesNext?=1..4",
     "VolumeTemplateSpaceEst;+VolumeTemplateSpaceEstEntry;placeAll=VolumeTemplateSpaceEstEntry;"

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "cluster/map/field_codec.h"
 #include "platform/base/checksum.h"
 #include "samples.h"
 
@@ -157,6 +158,7 @@ constexpr PinnedCommand pinned_commands[] = {
     {"NoteReach", 103, 12, 17, 0x8c12172957e82146},
     {"NoteOutage", 210, 12, 6, 0x0b51ffec80e02847},
     {"SetHostRoom", 174, 12, 9, 0xa2ebfc3d1657e8de},
+    {"EndTemporaryLimits", 36, 12, 14, 0xef0661d275418169},
 };
 
 struct PinnedMap {
@@ -279,8 +281,21 @@ TEST_CASE("a template that is getting copies needs level 12, and keeps its bytes
   const ChangeTemplate change{{.name = "t"}, {.name = "t", .min_copies = 1, .min_copies_next = 2}};
   CHECK_EQ(feature_level_of(change), 12);
   const auto bytes = encode(Command(change));
-  CHECK_EQ(crc64(bytes), 0xd1be81e5549085b3);
+  CHECK_EQ(crc64(bytes), 0x61b56acb160d65ce);
   CHECK(decode(bytes)->get_if<ChangeTemplate>()->row == change.row);
+}
+
+TEST_CASE("fine and temporary limits need level 12, and keep their bytes") {
+  const Limits limits{.iops = 1, .bytes_per_second = 2, .fine = {{3, 4, 5, 6, 7, 8, 9}}};
+  const TemporaryLimits temporary{{{11, 12, 13, 14, 15, 16, 17, 18, 19}}, 20, 21};
+  const UpdateVolume update{.volume = 1, .limits = limits, .temporary = temporary};
+  CHECK_EQ(crc64(encode(Command(update))), 0xbdb9d986baa0e2a5);
+  CHECK_EQ(feature_level_of(UpdateVolume{.limits = limits}), 12);
+  CHECK_EQ(feature_level_of(UpdateVolume{.temporary = TemporaryLimits{}}), 12);
+  CHECK_EQ(feature_level_of(PutTenant{{.rates = temporary.rates}}), 12);
+  const Volume row{.limits = limits, .temporary = temporary};
+  const auto decoded = decode_value<Volume>(encode_value(row));
+  CHECK((decoded && decoded->limits == limits && decoded->temporary == temporary));
 }
 
 TEST_CASE("a loss of coded data keeps its bytes") {

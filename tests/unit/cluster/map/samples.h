@@ -259,6 +259,7 @@ inline std::vector<Command> samples() {
   all.push_back(NoteReach{1, 2, "a"});
   all.push_back(NoteOutage{3});
   all.push_back(SetHostRoom{1024, "r"});
+  all.push_back(EndTemporaryLimits{1, 2});
   return all;
 }
 

@@ -9,6 +9,7 @@
 #include "cluster/wire/absent_messages.h"
 #include "cluster/wire/beacon_messages.h"
 #include "cluster/wire/block_messages.h"
+#include "cluster/wire/charge_messages.h"
 #include "cluster/wire/check_messages.h"
 #include "cluster/wire/copy_note.h"
 #include "cluster/wire/copy_read_messages.h"
@@ -121,6 +122,9 @@ inline void add_of_clients(std::vector<Sample>& to) {
   add(to, T::path_move, PathMove{1, 2});
   add(to, T::path_ask, PathProgress{1, 2, 3, 4, 5, 6, 7, 8, 9, opaque()});
   add(to, T::path_answer, PathProgress{9, 8, 7, 6, 5, 4, 3, 2, 1, {}});
+  add(to, T::charge_tenant,
+      ChargeTenant{1, 2, {{3, 4, 5, 6, 7, 8, 9, 10, 11}}, {{12, 13, 14, 15, 16, 17}}});
+  add(to, T::charge_reply, ChargeReply{1, {{2, 3, 4, 5, 6, 7}}});
   add(to, T::read, ReadRequest{{1, 2}, 3, {4, 5}, 6, 7, {8, 9}, true});
   add(to, T::read_reply, ReadReply{DataStatus::stale_epoch, {2, 3}, disk_set(), "why"});
   add(to, T::write, WriteRequest{{1, 2}, 3, {4, 5}, 6, 7, {8, 9}, 10, 11, true, 12, {13, 14}});

@@ -55,6 +55,24 @@ struct WithVolumes {
 
 }  // namespace
 
+TEST_CASE("a client knows the tenants of its volumes while they have limits") {
+  WithVolumes w;
+  const auto tenants = [&w] { return w.seen(), w.client->member->map().tenants.size(); };
+  w.agree(map::PutTenant{{.name = "x", .rates = {{5}}}});
+  w.agree(map::PutTenant{{.name = "y"}});
+  w.agree(map::SetVolumeTenant{w.id("a"), "x"});
+  w.agree(map::SetVolumeTenant{w.id("b"), "y"});
+  w.attach("b", 1);
+  w.start_client("");
+  CHECK_EQ(tenants(), 0);
+  w.attach("a", 1);
+  CHECK_EQ(tenants(), 1);
+  w.agree(map::PutTenant{{.name = "y", .rates = {{6}}}, false});
+  CHECK_EQ(tenants(), 2);
+  w.agree(map::PutTenant{{.name = "x"}, false});
+  CHECK_EQ(tenants(), 1);
+}
+
 TEST_CASE("a client follows the volumes that are attached to it, and no others") {
   WithVolumes w;
   w.attach("a", 1);

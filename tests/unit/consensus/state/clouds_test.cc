@@ -144,7 +144,7 @@ TEST_CASE("a volume goes back to any snapshot, and on to the template that it ha
 
 TEST_CASE("limits may be fractions, and those of a snapshot may change") {
   const Limits limits{.iops = 1500, .per_gib = true, .iops_in_thousandths = true};
-  CHECK_EQ(limits.for_size(uint64_t{100} << 30).iops, 150);
+  CHECK_EQ(limits.for_size(uint64_t{100} << 30)[limit::iops], 150);
   Clouds world;
   const UpdateVolume update{.volume = world.snapshot("s"), .limits = limits};
   world.done(update);

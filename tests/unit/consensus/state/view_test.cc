@@ -270,6 +270,12 @@ TEST_CASE("the database of version 0.1.0 opens with all its rows") {
                        "ALTER TABLE nodes DROP COLUMN room;"
                        "ALTER TABLE templates DROP COLUMN min_copies_next;"
                        "ALTER TABLE services DROP COLUMN unreachable;"
+                       "ALTER TABLE templates DROP COLUMN fine_limits;"
+                       "ALTER TABLE volumes DROP COLUMN fine_limits;"
+                       "ALTER TABLE volumes DROP COLUMN temporary_limits;"
+                       "ALTER TABLE volumes DROP COLUMN temporary_until_ms;"
+                       "ALTER TABLE volumes DROP COLUMN temporary_s;"
+                       "ALTER TABLE tenants DROP COLUMN limits;"
                        "UPDATE meta SET value = '2' WHERE name = 'schema_version'",
                        nullptr, nullptr, nullptr) == SQLITE_OK);
   sqlite3_close(older);

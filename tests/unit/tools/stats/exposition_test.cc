@@ -41,6 +41,8 @@ LocalServices node_of_all_kinds() {
   meter::Snapshot client, server;
   client.service.threads = 2;
   client.volumes = {{{.volume = 33, .is_open = 1}, "web"}, {{.volume = 34}, ""}};
+  client.volumes[0].figures.tenant.set("acme");
+  client.volumes[0].figures.limits.rates[map::limit::iops] = 100;
   server.disks = {{.disk = 101}};
   return {{{ServiceKind::beacon, 1, 1}, {false, meter::Snapshot{.service = {.has_quorum = 1}}}},
           {{ServiceKind::server, 1, 1}, {false, server}},
