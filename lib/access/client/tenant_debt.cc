@@ -51,8 +51,10 @@ auto TenantDebt::add(const map::Gauges& amounts, const map::Gauges& owed, io::In
 }
 
 auto TenantDebt::charge(io::Instant now) -> Report {
-  std::erase_if(charges_, [now](const Charge& old) {
-    return old.is_settled && std::ranges::max(old.due) <= now;
+  // A late answer may still prolong a charge, so that one stays while there is room.
+  const bool is_full = charges_.size() == charges_max;
+  std::erase_if(charges_, [now, is_full](const Charge& old) {
+    return (old.is_settled || is_full) && std::ranges::max(old.due) <= now;
   });
   Charge next{.id = ++id_last_, .owed = std::exchange(unreported_owed_, {})};
   for (size_t gauge = 0; gauge < map::limit::gauge_count; ++gauge) {
