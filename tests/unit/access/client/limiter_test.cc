@@ -37,24 +37,24 @@ map::Rates bursting(uint64_t iops, uint64_t burst_iops, uint64_t burst_s) {
 }  // namespace
 
 TEST_CASE("no more operations begin than the limit allows, from the first second on") {
-  TriedLimiter tried({{1000}});
+  TriedLimiter tried(map::Rates{{1000}});
   CHECK_EQ(tried.begun(seconds(1)), 1010);
   CHECK_EQ(tried.begun(seconds(1)), 1000);
 }
 
 TEST_CASE("bytes are limited beside operations, and the narrower limit counts") {
-  CHECK_EQ(TriedLimiter({{1000, 100 << 20}}).begun(seconds(10), 1 << 20), 1001);
-  CHECK_EQ(TriedLimiter({{50, 100 << 20}}).begun(seconds(10), 1 << 20), 501);
+  CHECK_EQ(TriedLimiter(map::Rates{{1000, 100 << 20}}).begun(seconds(10), 1 << 20), 1001);
+  CHECK_EQ(TriedLimiter(map::Rates{{50, 100 << 20}}).begun(seconds(10), 1 << 20), 501);
 }
 
 TEST_CASE("idleness is not saved up") {
-  TriedLimiter tried({{1000}});
+  TriedLimiter tried(map::Rates{{1000}});
   tried.now = tried.now + seconds(60);
   CHECK_EQ(tried.begun(milliseconds(100)), 110);
 }
 
 TEST_CASE("who waits gets what the limit allows, however late it is let go") {
-  TriedLimiter tried({{1000}});
+  TriedLimiter tried(map::Rates{{1000}});
   // They have waited from the start, while the process was not run for 30 ms.
   const io::Instant late = io::Instant{} + milliseconds(30);
   const auto let_go = [&] {
@@ -69,7 +69,7 @@ TEST_CASE("who waits gets what the limit allows, however late it is let go") {
 }
 
 TEST_CASE("one operation that is larger than a second's share is paid for afterwards") {
-  TriedLimiter tried({{0, 1 << 20}});
+  TriedLimiter tried(map::Rates{{0, 1 << 20}});
   CHECK_EQ(tried.begun(milliseconds(1), 4 << 20), 1);
   CHECK_EQ(tried.free_at(), io::Instant{} + seconds(4) - Limiter::tolerance);
 }
