@@ -1,6 +1,7 @@
 // What the limits of a volume need from the map and from the servers.
 #include "access/client/volume_impl.h"
 #include "cluster/map/limit_rules.h"
+#include "cluster/map/tenant_rules.h"
 #include "cluster/wire/charge_messages.h"
 
 namespace sp::client {
