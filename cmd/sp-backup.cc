@@ -1,9 +1,11 @@
 // sp-backup: recovery points in S3, on an SFTP server or in a directory.
 //   sp-backup store list | store show STORE | store set STORE FILE | store remove STORE
+//   sp-backup check [STORE]
 //   sp-backup run | status | list | verify | prune  [STORE [ENTITY]]
 //   sp-backup fetch STORE ENTITY [POINT] | extract STORE ENTITY POINT DIRECTORY
 //   sp-backup open STORE ENTITY POINT SOCKET | delete STORE ENTITY POINT
-// Exit codes: sp(7); of `status` 4 when a store is late; 9 when an object is damaged.
+// Exit codes: sp(7); 4 when `status` finds a store late, or `check` finds it exposed;
+// 9 when an object is damaged.
 #include "tools/backup/verbs.h"
 #include "tools/cli/exit_code.h"
 
@@ -60,6 +62,8 @@ void Command::add_backup_verbs() {
       .flag("--dry-run", v.dry_run, dry_run_help)
       .flag("--yes", v.yes, "Confirm the removal. For set: write the marker of the store again.")
       .check([this] { return backup::check_store_words(v); });
+  verb("check", "Try whether the credentials of a store can destroy its points.", backup::check)
+      .optional_argument("STORE", v.store, "The store, or its path (default: all stores).");
   on_stores("run", "Upload the recovery points that are due.", backup::run)
       .flag("--now", v.now, "Upload the newest points, even if they are not due.")
       .flag("--full", v.full, "Upload a full copy instead of the changes; needs ENTITY.")

@@ -36,7 +36,7 @@ until rclone -q --config "$dir/remotes" --retries 1 --low-level-retries 1 mkdir 
   sleep 1
 done
 echo 'no_check_bucket = true' >>"$dir/remotes"
-policy='{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:DeleteObject",
+policy='{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Principal": "*", "Action": ["s3:DeleteObject", "s3:DeleteObjectVersion"],
   "Resource": "arn:aws:s3:::backups/*", "Condition": {"StringEquals": {"aws:username": "writer"}}}]}'
 curl -sS --fail-with-body -X PUT --aws-sigv4 aws:amz:us-east-1:s3 --user key:secret -H 'Content-Type: text/plain' \
   -H "x-amz-content-sha256: $(printf %s "$policy" | sha256sum | cut -c1-64)" --data-binary "$policy" 'http://127.0.0.1:8333/backups?policy='

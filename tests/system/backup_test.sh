@@ -60,6 +60,12 @@ follow sp-backup.8 'Setting up' 2
 refused 1 'has that path already' set_store other safe:
 set_store vault safe: >/dev/null
 sp-check sites
+refused 4 'can destroy its points' sp-backup check
+same "$(grep '^vault' said.log | xargs) $(objects | grep -c ^check_)" "vault allowed allowed none exposed 0" "the check of the credentials"
+mkdir guarding # this rclone keeps what it has once stored
+printf '#!/bin/sh\ncase "$*" in *" rcat "* | *" delete "*) mkdir %s/stored 2>/dev/null || { echo AccessDenied >&2; exit 1; } ;; esac\nexec %s "$@"\n' "$dir" "$real" |
+  install /dev/stdin guarding/rclone
+same "$(PATH=$dir/guarding:$PATH rows sp-backup check safe: --rclone-config rclone.conf | xargs)" "safe: denied denied none safe" "a store that only adds"
 
 echo "an upload is killed at each step"
 for ((step = 1; ; ++step)); do
@@ -162,6 +168,11 @@ if [ -n "${WRITER:-}" ]; then
   refused 7 'kept: ' sp-backup prune --rclone-config writer.conf
   objects | cmp - before
   same "$(upload small --rclone-config writer.conf)" increment "the upload without the right to delete"
+  exposure() { { rows sp-backup check vault "$@" 2>/dev/null || true; } | cut -f2- | xargs; }
+  same "$(exposure --rclone-config writer.conf)" "allowed denied none exposed" "credentials that may overwrite"
+  store backend versioning "$BUCKET" Enabled >/dev/null
+  same "$(exposure --rclone-config writer.conf)" "allowed denied kept safe" "the same with versions"
+  same "$(exposure)" "allowed allowed deletable exposed" "credentials that may delete versions"
 fi
 
 echo "a prune keeps the point of an unfinished fetch"

@@ -105,7 +105,8 @@ Error error_of_rclone(const std::string& verb, const std::string& failure) {
   if (has_one_of({"AccessDenied", "permission denied", "read-only file system"}))
     return Error(Code::unreachable, text).because(Reason::forbidden);
   if (has_one_of({"unknown flag"}))
-    return Error(Code::unreachable, text + "; install rclone 1.56 or later")
+    return Error(Code::unreachable,
+                 text + "; install rclone 1.56 or later, and 1.60 for the verb check")
         .because(Reason::not_supported);
   return {Code::unreachable, text};
 }
@@ -184,10 +185,11 @@ Objects parse_listing(std::string_view text) {
 
 class Rclone final : public stores::ObjectStore {
  public:
-  Rclone(io::RealHost& real, std::string root, std::string config)
+  Rclone(io::RealHost& real, std::string root, std::string config, OldVersions versions)
       : root_(std::move(root)),
         config_(std::move(config)),
         location_(locate(root_, config_)),
+        versions_(versions),
         reactor_(real.host().reactor),
         jobs_(real) {}
 
@@ -257,6 +259,7 @@ class Rclone final : public stores::ObjectStore {
 
   Task<Result<std::string>> run(Call call) {
     call.config = config_;
+    if (versions_ == OldVersions::shown) call.words.emplace_back("--s3-versions");
     call.has_other_names = location_.has_other_names;
     const auto shared = std::make_shared<Call>(std::move(call));
     io::Backoff pauses(first_pause, longest_pause);
@@ -278,6 +281,7 @@ class Rclone final : public stores::ObjectStore {
 
   std::string root_, config_;
   Location location_;
+  OldVersions versions_;
   io::Reactor& reactor_;
   bool is_answering_ = false;  // otherwise a failure is reported at once
   os::BlockingJobs jobs_;
@@ -286,7 +290,8 @@ class Rclone final : public stores::ObjectStore {
 }  // namespace
 
 Result<std::unique_ptr<stores::ObjectStore>> open_rclone(io::RealHost& real, std::string path,
-                                                         const std::string& config_file) {
+                                                         const std::string& config_file,
+                                                         OldVersions versions) {
   std::string config;
   if (!path.starts_with('/')) {
     auto text = cli::read_text(config_file, cli::Secrecy::secret);
@@ -296,7 +301,7 @@ Result<std::unique_ptr<stores::ObjectStore>> open_rclone(io::RealHost& real, std
   if (!path.ends_with('/') && !path.ends_with(':')) path += '/';
   std::signal(SIGPIPE, SIG_IGN);  // an rclone that has ended is an error of the write
   umask(077);                     // backups are as secret as the volumes
-  return {std::make_unique<Rclone>(real, std::move(path), std::move(config))};
+  return {std::make_unique<Rclone>(real, std::move(path), std::move(config), versions)};
 }
 
 }  // namespace sp::backup

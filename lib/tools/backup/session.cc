@@ -79,11 +79,16 @@ Status Session::start(Needs needs) {
   return {};
 }
 
-Status Session::with_store(const care::StoreConfig& store, const Work& work) {
+Result<std::unique_ptr<stores::ObjectStore>> Session::open_store(const care::StoreConfig& store,
+                                                                 OldVersions versions) {
   const std::filesystem::path config = cli::config_path(remote_.cluster_options().config);
   const std::string usual = config.lexically_normal().replace_filename("rclone.conf");
-  const auto objects = open_rclone(real(), store.path,
-                                   values_.rclone_config.empty() ? usual : values_.rclone_config);
+  return open_rclone(real(), store.path,
+                     values_.rclone_config.empty() ? usual : values_.rclone_config, versions);
+}
+
+Status Session::with_store(const care::StoreConfig& store, const Work& work) {
+  const auto objects = open_store(store, OldVersions::hidden);
   Status outcome = objects.ok() ? work(store, **objects) : objects.error();
   moving_.clear();
   cli::clear_progress();

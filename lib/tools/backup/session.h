@@ -3,6 +3,7 @@
 #pragma once
 #include "backup/stores/replay.h"
 #include "backup/volumecare/store_config.h"
+#include "tools/backup/rclone.h"
 #include "tools/backup/verbs.h"
 #include "tools/replicate/station.h"
 
@@ -26,6 +27,8 @@ class Session {
   // returns the first. With `verb`, each outcome is recorded for the alarms.
   Status for_each_store(Needs needs, const Work& work, const std::string& verb = "");
   Status with_store(const care::StoreConfig& store, const Work& work);
+  Result<std::unique_ptr<stores::ObjectStore>> open_store(const care::StoreConfig& store,
+                                                          OldVersions versions);
 
   sites::Home& home() { return station_->home(); }
   io::Host& host();

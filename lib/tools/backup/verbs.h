@@ -21,6 +21,8 @@ Status store(cli::Remote& remote, const Values& values);
 Status run(cli::Remote& remote, const Values& values);
 Status verify(cli::Remote& remote, const Values& values);
 Status prune(cli::Remote& remote, const Values& values);  // with a point, this is `delete`
+// verbs_check.cc
+Status check(cli::Remote& remote, const Values& values);
 // verbs_status.cc
 Status status(cli::Remote& remote, const Values& values);
 // verbs_restore.cc
