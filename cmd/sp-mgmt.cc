@@ -1,6 +1,6 @@
 // sp-mgmt: the management service: the control API over HTTP. Runs on several nodes; one of them is
 // active.
-//   sp-mgmt [--node N] [--config PATH] [--is-active]
+//   sp-mgmt [--node N] [--config PATH] [--is-active | --unlock PATH]
 // Exit codes: 0 ended by a signal, or it is active; 4 it is not; others: sp(7).
 #include <malloc.h>
 
@@ -13,6 +13,7 @@
 #include "mgmt/requests/core.h"
 #include "mgmt/requests/gate.h"
 #include "mgmt/service/mgmt_service.h"
+#include "mgmt/service/unlocking.h"
 #include "platform/base/buffer_source.h"
 #include "platform/io/beat.h"
 #include "platform/io/linux/real_host.h"
@@ -21,9 +22,11 @@
 #include "tools/cli/daemon.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/identity.h"
+#include "tools/cli/text_file.h"
 #include "tools/https/certificate_keeper_linux.h"
 #include "tools/stats/live_load_linux.h"
 #include "tools/usage/tenant_reports_linux.h"
+#include "tools/vcctl/files.h"
 
 using namespace sp;
 
@@ -145,13 +148,52 @@ mgmt::SeriesPlaces series_places(const cli::Config& config) {
           }};
 }
 
+Result<cli::NodeConfig> management_node(const cli::ClusterOptions& cluster,
+                                        const cli::Config& config) {
+  SP_TRY(cli::NodeConfig node, cluster.own(config));
+  if (node.mgmt) return node;
+  return Error(Code::invalid, "node " + std::to_string(node.id) +
+                                  " is not configured for management: set mgmt = true in " +
+                                  config.path);
+}
+
+struct Unlocking {
+  std::unique_ptr<member::Member> member;
+  io::TaskGroup tasks;
+};
+
+Result<std::shared_ptr<void>> unlock(cli::Daemon& daemon, const cli::ClusterOptions& cluster,
+                                     const std::string& path) {
+  SP_TRY(const cli::Config config, cluster.load());
+  SP_TRY(const cli::NodeConfig node, management_node(cluster, config));
+  SP_TRY(const std::string text, vcctl::read_file(path));
+  std::vector<std::string> names;
+  for (const cli::Line& line : cli::filled_lines(text)) names.push_back(line.text);
+  if (const Status active = cli::check_active_mgmt(cluster);
+      active.ok() || active.error().code() == Code::transient)
+    return Error(Code::refused, "the management service of this node runs: stop it first");
+  SP_TRY(member::Options options,
+         cli::member_options(daemon.host(), config, node, ServiceKind::mgmt, 1,
+                             {node.address, node.api_port}));
+  options.with_buckets = true;
+  const auto running = std::make_shared<Unlocking>();
+  member::Member::Events events;
+  events.map_changed = [](const std::vector<map::Change>&) {};
+  events.make_report = [self = running.get()] {
+    return member::Report{.fenced_index = self->member->map().index};
+  };
+  running->member = member::Member::start(daemon.host(), options, std::move(events));
+  running->tasks.add(mgmt::unlock_snapshots(daemon.host(), *running->member, std::move(names)),
+                     [&daemon](const Result<size_t>& count) {
+                       if (count.ok()) fmt::print("unlocked snapshots: {}\n", *count);
+                       daemon.finish(count.ok() ? Status() : count.error());
+                     });
+  return std::shared_ptr<void>(running);
+}
+
 Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptions& cluster) {
   SP_TRY(const cli::Config config, cluster.load());
-  SP_TRY(const cli::NodeConfig node, cluster.own(config));
-  if (!node.mgmt)
-    return Error(Code::invalid, "node " + std::to_string(node.id) +
-                                    " is not configured for management: set mgmt = true in " +
-                                    config.path);
+  SP_TRY(const cli::NodeConfig node, management_node(cluster, config));
   auto running = std::make_shared<Running>();
   running->keeper = std::make_unique<GateKeeper>(daemon.host(), config);
   SP_CHECK(running->keeper->start());
@@ -227,7 +269,17 @@ int main(int argc, char** argv) {
   options.flag("--is-active", is_active,
                "Do not start the service. Exit with 0 if the management service of this node is "
                "the active one.");
+  std::string unlocked;
+  options.text("--unlock", "PATH", unlocked,
+               "Do not start the service. End the locks of the snapshots that this file names, one "
+               "on each line; - means standard input.");
   options.run([&] {
+    if (!unlocked.empty()) {
+      service.once = true;
+      return cli::run_daemon("sp-mgmt", service, [&](cli::Daemon& daemon) {
+        return unlock(daemon, cluster, unlocked);
+      });
+    }
     if (is_active) {
       const Status active = cli::check_active_mgmt(cluster);
       return active.ok() ? int{cli::exit_done} : cli::fail("sp-mgmt", active.error());

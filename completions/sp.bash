@@ -9,6 +9,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-audit verify") printf '%s\n' '--expect=HASH' --help ;;
     "sp-backup ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' '--rclone-config=PATH' --show-config '--timeout=DURATION' --version ;;
     "sp-backup store") printf '%s\n' --dry-run --help --yes ;;
+    "sp-backup check") printf '%s\n' --help ;;
     "sp-backup run") printf '%s\n' --dry-run --full --help --if-active --now ;;
     "sp-backup status") printf '%s\n' --help ;;
     "sp-backup verify") printf '%s\n' --accept-loss --help --if-active --own ;;
@@ -112,7 +113,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-kv unset") printf '%s\n' --help '--if-version=N' ;;
     "sp-kv create") printf '%s\n' --help ;;
     "sp-kv delete") printf '%s\n' --dry-run --help --yes ;;
-    "sp-mgmt ") printf '%s\n' '--config=PATH' --help --is-active '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
+    "sp-mgmt ") printf '%s\n' '--config=PATH' --help --is-active '--node=N' --show-config '--spin=DURATION' '--unlock=PATH' --verbose --version ;;
     "sp-nfs ") printf '%s\n' '--config=PATH' --help '--node=N' --release --show-config '--spin=DURATION' --verbose --version '--way=ublk|nbd|fuse' ;;
     "sp-node ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-node list") printf '%s\n' --help ;;
@@ -329,7 +330,7 @@ _sp_options() { # command, verb: its options, one a line
 _sp_verbs() { # command: its verbs
   case "$1" in
     sp-audit) echo list verify ;;
-    sp-backup) echo store run status verify prune delete list fetch extract open ;;
+    sp-backup) echo store check run status verify prune delete list fetch extract open ;;
     sp-balance) echo plan apply cancel status ;;
     sp-cert) echo list trust authorities scraper ;;
     sp-check) echo cluster node disk care sites monitor ;;

@@ -16,12 +16,12 @@ constexpr size_t acknowledged_key_bytes_max = 1000;
 constexpr uint64_t acknowledged_day_s = 86400;
 
 constexpr FindingCode standing_codes[] = {
-    FindingCode::disk_errors,   FindingCode::disk_full,    FindingCode::disk_retired,
-    FindingCode::disk_drained,  FindingCode::scrub_late,   FindingCode::drive_worn,
-    FindingCode::drive_failing, FindingCode::drive_hot,    FindingCode::min_copies,
-    FindingCode::placement,     FindingCode::target_alone, FindingCode::member_unreachable,
-    FindingCode::journal,       FindingCode::single_point, FindingCode::copies_crowded,
-    FindingCode::room_setup};
+    FindingCode::disk_errors,   FindingCode::disk_full,     FindingCode::disk_retired,
+    FindingCode::disk_drained,  FindingCode::scrub_late,    FindingCode::drive_worn,
+    FindingCode::drive_failing, FindingCode::drive_hot,     FindingCode::min_copies,
+    FindingCode::placement,     FindingCode::target_alone,  FindingCode::member_unreachable,
+    FindingCode::journal,       FindingCode::single_point,  FindingCode::copies_crowded,
+    FindingCode::room_setup,    FindingCode::token_destroys};
 
 bool may_stand(const Finding& finding) {
   return finding.severity == Severity::warning &&

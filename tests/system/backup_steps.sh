@@ -5,11 +5,6 @@ cd "$dir" || exit
 # shellcheck disable=SC2034 # for the tests that put their own rclone before it
 real=$(command -v rclone) || fail "rclone is missing"
 
-example() { # page, heading, number of the block: its lines
-  awk -v heading="$2" -v wanted="$3" '/^\.S[hs] / { is_in = substr($0, 5) == heading } /^\.Ed/ { prints = 0 } prints { gsub(/\\e/, "\\"); print }
-    is_in && /^\.Bd/ && ++count == wanted { prints = 1 }' "$root/man/$1" | grep '' || fail "$1 has no example $3 under '$2'"
-}
-follow() { example "$@" | bash -euo pipefail; }
 rows() { "$@" --format=tsv --no-header; }
 refused() { # exit code, message, command...
   local code=0

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# care_test.sh: sp-vcctl with a real cluster: its page's examples, policies, runs on two nodes at once, runs that are killed, clocks that leap, the brake, and the way
-# back to a point. Only sp-vcctl has the wrong clock (faketime).
+# care_test.sh: sp-vcctl with a real cluster: its page's examples, policies, runs on two nodes at once, runs that are killed, clocks that leap, the brake, the way
+# back to a point, and that after an intrusion. Only sp-vcctl has the wrong clock (faketime).
 # shellcheck disable=SC1091,SC2154,SC2016 # what one_cluster.sh sets; conditions for wait_for
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
@@ -195,4 +195,46 @@ old=$(sp-snap list --json | jq -r 'first(.. | select(.tags?["vc-entity"] == "vmi
 sp-volume delete n --yes >/dev/null
 expect 0 sp-vcctl revert vmid=7 "$old" --yes
 says "of that point is left out"
+
+# --- an intrusion, and the way back by the manual ---
+printf '[policy:gold]\nevery = 1h\nlast = 1\nlocked = 7d\n[policy:p]\nmode = no\n' >policies.conf
+expect 0 sp-vcctl config set policies.conf
+for disk in root data; do sp-volume update shop-$disk --tag vmid=18 --tag vc-policy=no >/dev/null; done
+for disk in web logs; do
+  sp-volume import $disk first --template demo >/dev/null
+  sp-volume update $disk --tag vmid=17 --tag vc-policy=gold >/dev/null
+done
+point=$(sp-vcctl take vmid=17 --json | jq -r .slot)
+export point
+sp-token create ops --role admin --output ops.token >/dev/null 2>&1
+intruder() { SP_TOKEN_FILE=$dir/ops.token "$@"; }
+expect 5 intruder sp-vcctl forget vmid=17 "$point" --yes
+says "is locked for 7d"
+expect 5 intruder sp-snap delete "web@vc-$point" --now --yes
+says "is locked for"
+sp-volume create empty --template demo --size 1M >/dev/null
+sp-volume freeze empty >/dev/null
+storpool_call() { curl -fsS -H "Authorization: Storpool v1:$(cat ops.token)" --data "$2" "http://127.0.0.$active:$((port + 1))/ctrl/1.0/$1" >/dev/null; }
+storpool_call VolumeRevert/web '{"toSnapshot":"empty","now":true}'
+intruder sp-volume delete logs --now --yes >/dev/null
+printf '[policy:gold]\nevery = 1h\nlast = 1\n' | expect 0 intruder sp-vcctl config set -
+for _ in 1 2; do intruder sp-vcctl take vmid=17 >/dev/null; done
+expect 0 intruder sp-vcctl run --yes
+intruder sp-volume update web --tag vc-policy=no >/dev/null
+[[ $(sp-status) == *"token 'ops' has "*"ended the policy or the locks"* ]] || fail "no finding: $(sp-status)"
+for step in 1 2 3 4; do follow sp-recovery.7 'After an intrusion' $step >>steps.log; done
+expect 8 intruder sp-volume list
+for disk in web logs; do sp-volume export $disk | cmp - first; done
+same "$(rows sp-vcctl status | grep vmid=17 | cut -f2,3,7 | xargs)" "gold 2 ok" "the machine after an intrusion"
+sp-status --wait healthy >/dev/null
+
+# --- root ends locks, by the manual ---
+expect 5 sp-mgmt --unlock - <<<"web@vc-$point"
+says "stop it first"
+systemctl() { cluster "$1" 1 --only mgmt; }
+export root dir port
+export -f systemctl cluster
+follow sp-vcctl.8 'What root can do' 1 >>steps.log
+sp-vcctl release vmid=17 "$point" >/dev/null
+expect 0 sp-vcctl forget vmid=17 "$point" --yes
 echo "care_test: ok"

@@ -13,6 +13,11 @@ cluster() { "$root/examples/local-cluster.sh" "$@" --dir "$dir/cluster" --port-b
 . "$root/tests/system/helpers.sh"
 wait_for() { wait_looks "$1" "${looks:-600}" 0.05; }
 leave() { :; }
+example() { # page, heading, number of the block: its lines
+  awk -v heading="$2" -v wanted="$3" '/^\.S[hs] / { is_in = substr($0, 5) == heading } /^\.Ed/ { prints = 0 } prints { gsub(/\\e/, "\\"); print }
+    is_in && /^\.Bd/ && ++count == wanted { prints = 1 }' "$root/man/$1" | grep '' || fail "$1 has no example $3 under '$2'"
+}
+follow() { example "$@" | bash -euo pipefail; }
 
 cleanup() {
   status=$?

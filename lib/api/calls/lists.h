@@ -10,7 +10,7 @@ namespace sp::api {
 struct ListedVolume {
   uint64_t id = 0, size_bytes = 0;
   std::string name{}, global_id{}, template_name{};
-  int64_t created_s = 0, delete_at_s = 0;
+  int64_t created_s = 0, delete_at_s = 0, locked_s = 0;
   std::map<std::string, std::string> tags{};
   Value iops{}, bandwidth{};  // a number, or "-" for no limit
   std::string limit_type{};
@@ -27,6 +27,7 @@ struct ListedVolume {
     v("tags", tags);
     v("creationTimestamp", created_s);
     v("targetDeleteDate", delete_at_s, as::optional);
+    v("lockedFor", locked_s, as::optional);
     v("iops", iops);
     v("bw", bandwidth);
     v("limitType", limit_type);

@@ -12,6 +12,7 @@
 #include "backup/volumecare/requests.h"
 #include "backup/volumecare/standing.h"
 #include "backup/volumecare/tier_plan.h"
+#include "cluster/map/lock.h"
 #include "cluster/map/loss_rules.h"
 
 namespace sp::sites {
@@ -139,7 +140,7 @@ Task<Status> TierRun::make_like(VolumeId copy, care::Row original, map::Limits l
     if (row == nullptr) co_return point_has_changed();
     api::SnapshotUpdate update{.snapshot = home_.path_of(copy)};
     for (const auto& [key, value] : row->tags)
-      if (!wanted.contains(key)) update.tags[key] = "";
+      if (!wanted.contains(key) && key != map::lock_tag) update.tags[key] = "";
     for (const auto& [key, value] : wanted)
       if (api::tag_of(*row, key) != value) update.tags[key] = value;
     if (row->limits != limits) update.limits = wish_for(limits);

@@ -284,6 +284,11 @@ Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snaps
   return estate;
 }
 
+const Policy* policy_of_volume(const Config& config, const Row& volume) {
+  const Policy* const policy = config.find(policy_name_of(config, volume));
+  return policy != nullptr && policy->every_s != 0 && !is_unfinished(volume) ? policy : nullptr;
+}
+
 bool is_instance(const Estate& estate, std::string_view entity) {
   return entity.starts_with("osvm=") && estate.config.groups == Config().groups;
 }

@@ -68,6 +68,9 @@ struct Estate {
 // Volumes in which something is being received, imported or moved belong to no entity.
 Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snapshots);
 
+// The one that the volume has by itself. Null: it gets no points.
+const Policy* policy_of_volume(const Config& config, const Row& volume);
+
 // An OpenStack instance, unless the policies name the groups. Its volumes come and go with their
 // attachments, so the name of one does not stand for the others.
 bool is_instance(const Estate& estate, std::string_view entity);

@@ -18,6 +18,17 @@ uint64_t bytes_of(const std::string& name, const Tags& tags) {
   return bytes;
 }
 
+// All points of this time stay, whatever the rules say.
+Rules with_all_of(Rules rules, const Policy& policy, int64_t span_s) {
+  const int64_t points = std::min<int64_t>(span_s / policy.every_s + 1, limits::layers_max);
+  rules.last = std::max(rules.last, static_cast<uint32_t>(points));
+  return rules;
+}
+
+Rules own_rules(const Policy& policy) {
+  return policy.locked_s == 0 ? policy.keep : with_all_of(policy.keep, policy, policy.locked_s);
+}
+
 class Tally {
  public:
   explicit Tally(const Estate& estate) : rows(estate.rows), bytes(estate.rows * row_bytes) {}
@@ -55,16 +66,16 @@ std::vector<Demand> demands_of(const Estate& estate, uint64_t store_bytes) {
     for (const Row& volume : entity.volumes)
       tally.bytes += bytes_of(volume.name, volume.tags) - row_bytes;
     if (const Policy* const policy = estate.policy_of(entity))
-      tally.add(estate.series(name), tally.most(*policy, policy->keep) + 1 + policy->remotes.size(),
+      tally.add(estate.series(name),
+                tally.most(*policy, own_rules(*policy)) + 1 + policy->remotes.size(),
                 scheduled_take(estate, entity, 1'000'000'000));
   }
   for (const auto& [id, series] : estate.points) {
     const Policy* const policy = estate.config.find(series[0].policy);
     const auto delay = estate.delays_s.find(id.site);
     if (policy == nullptr || policy->every_s == 0 || delay == estate.delays_s.end()) continue;
-    Rules rules = policy->remote_keep;
-    rules.last = static_cast<uint32_t>(
-        std::clamp<int64_t>(delay->second / policy->every_s + 1, rules.last, limits::layers_max));
+    const Rules rules =
+        with_all_of(policy->remote_keep, *policy, std::max(delay->second, policy->locked_s));
     Take like;
     for (const Row& row : series[0].snapshots) like.items.push_back({"", row.name, row.tags});
     tally.add(&series, tally.most(*policy, rules) + 1, like);
@@ -89,14 +100,21 @@ uint64_t snapshots_after(const Estate& estate, const std::string& entity, const 
     for (const Row& volume : alive->second.volumes)
       point.snapshots.push_back({.tags = {{tag::volume, volume.global_id}}});
     std::vector<int64_t> times =
-        times_kept(policy->keep, policy->every_s, first_s, now.host_s + days * 86400);
+        times_kept(own_rules(*policy), policy->every_s, first_s, now.host_s + days * 86400);
     if (present == nullptr || (*present)[0].time_s < first_s - policy->every_s)
       times.push_back(now.host_s);
-    for (const int64_t time_s : times) series.emplace_back(point).time_s = time_s;
+    for (const int64_t time_s : times) {
+      point.time_s = time_s;
+      if (policy->locked_s != 0)
+        point.snapshots[0].locked_s = time_s + policy->locked_s - now.host_s;
+      series.push_back(point);
+    }
   }
   if (present != nullptr) series.insert(series.end(), present->begin(), present->end());
   if (series.empty()) return 0;
   const int64_t later_s = days * 86400;
+  for (Point& point : series)
+    for (Row& snapshot : point.snapshots) snapshot.locked_s -= later_s;
   const auto whys =
       judge(estate, series, {now.host_s + later_s, now.cluster_s + later_s, now.due_s + later_s});
   uint64_t snapshots = 0;

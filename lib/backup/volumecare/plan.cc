@@ -37,6 +37,7 @@ Why pin_of(const Estate& estate, const Point& point, const Now& now) {
     if (estate.attached.contains(snapshot.global_id)) return Why::attached;
     if (estate.needed_by_moves.contains(snapshot.global_id)) return Why::moving;
   }
+  if (point.locked_s() > 0) return Why::locked;
   if (is_dated(point)) return Why::dated;
   if (point.has_tag(tag::fetched) && !has_passed(now, point.arrived_s, fetched_kept_s))
     return Why::fetched;
@@ -246,6 +247,7 @@ std::vector<Why> by_rules(const Estate& estate, const Series& series, size_t ski
 // With each point that travels, a base is let go at one end and a delay ends at the other.
 bool was_just_let_go(const Estate& estate, const Series& series, size_t index, const Now& now) {
   if (index == 0) return false;
+  if (series[index - 1].locked_s() > 0) return true;
   if (!series[0].site.empty()) return pin_of(estate, series[index - 1], now) == Why::delay;
   const Policy* const policy = policy_for(estate, series, series[0]);
   return policy != nullptr && index <= policy->remotes.size();
@@ -310,6 +312,7 @@ void plan_series(const Estate& estate, const Series& series, const Now& now, Pru
   const Policy* const policy = policy_for(estate, series, series[0]);
   size_t let_go = !series[0].site.empty() ? 1 : policy == nullptr ? 0 : policy->remotes.size();
   if (series[0].site.empty() && policy != nullptr && !policy->tier.empty()) ++let_go;
+  if (policy != nullptr && policy->locked_s != 0) ++let_go;
   VolumeSet staying;
   for (size_t i = 0; i < series.size(); ++i)
     if (whys[i] != Why::none && series[i].whole()) staying.add(volumes_of(series[i]));

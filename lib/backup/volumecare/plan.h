@@ -2,7 +2,8 @@
 // follows from the estate and the time alone, so a run that ends anywhere leaves nothing to mend.
 //
 // Only three things wait for time to pass: a site's minimum delete delay, the week of a fetched
-// point, and `after-delete`. They go by the cluster's time, which one clock cannot move.
+// point, and `after-delete`. They go by the cluster's time, which one clock cannot move. The
+// cluster says which points are locked.
 //
 // Pure. Results point into the Estate, which outlives them.
 #pragma once

@@ -131,7 +131,8 @@ const std::vector<std::string>& row_members() {
                                                    "olderThanLoss",
                                                    "standsOnLoss",
                                                    "tenant",
-                                                   "tenantGeneration"};
+                                                   "tenantGeneration",
+                                                   "lockedFor"};
   return members;
 }
 
@@ -224,6 +225,12 @@ bool Point::may_lack_data() const {
   });
 }
 
+int64_t Point::locked_s() const {
+  int64_t longest_s = 0;
+  for (const Row& row : snapshots) longest_s = std::max(longest_s, row.locked_s);
+  return longest_s;
+}
+
 bool Point::has_tag(std::string_view key) const {
   return std::any_of(snapshots.begin(), snapshots.end(),
                      [&](const Row& row) { return row.tags.contains(key); });
@@ -300,20 +307,25 @@ std::vector<VolumeGroup> groups_by_volumes(const std::vector<const Point*>& poin
   return left;
 }
 
+std::optional<PointKey> point_key_of(const Row& snapshot) {
+  const std::string_view slot = snapshot.tag(tag::slot), entity = snapshot.tag(tag::entity);
+  if (slot.empty() || entity.empty() || snapshot.tag(tag::volume).empty()) return std::nullopt;
+  const auto time = parse_number(snapshot.tag(tag::time), time_s_max);
+  if (!time.ok() || !parse_number(snapshot.tag(tag::of), UINT32_MAX).ok()) return std::nullopt;
+  return PointKey{site_of(snapshot), entity_from_tag(entity), static_cast<int64_t>(*time),
+                  std::string(slot), cluster_of_origin(snapshot)};
+}
+
 Points points_of(std::vector<Row> snapshots, const VolumesByEntity& today) {
   std::map<SeriesId, std::map<std::tuple<int64_t, std::string, std::string>, Point>> found;
   for (Row& row : snapshots) {
-    const std::string slot(row.tag(tag::slot));
-    if (slot.empty() || row.tag(tag::entity).empty() || row.tag(tag::volume).empty()) continue;
-    const auto time = parse_number(row.tag(tag::time), time_s_max);
-    const auto of = parse_number(row.tag(tag::of), UINT32_MAX);
-    if (!time.ok() || !of.ok()) continue;
-    const SeriesId id{entity_from_tag(row.tag(tag::entity)), site_of(row)};
-    const auto time_s = static_cast<int64_t>(*time);
-    Point& point = found[id][{time_s, slot, cluster_of_origin(row)}];
+    const std::optional<PointKey> key = point_key_of(row);
+    if (!key) continue;
+    Point& point = found[{key->entity, key->site}][{key->time_s, key->slot, key->cluster}];
     if (point.snapshots.empty())
-      point = {id.site, id.entity, slot, std::string(row.tag(tag::policy)), time_s};
-    point.of = std::max(point.of, static_cast<uint32_t>(*of));
+      point = {key->site, key->entity, key->slot, std::string(row.tag(tag::policy)), key->time_s};
+    point.of =
+        std::max(point.of, static_cast<uint32_t>(*parse_number(row.tag(tag::of), UINT32_MAX)));
     point.snapshots.push_back(std::move(row));
   }
   Points points;

@@ -74,6 +74,7 @@ struct Row {
   bool older_than_loss = false;  // that was accepted in its template
   bool stands_on_loss = false;   // its lowest layer is; the lost ranges may have been written again
   map::Owner tenant{};
+  int64_t locked_s = 0;                              // how long no command deletes it (map/lock.h)
   std::string_view tag(std::string_view key) const;  // empty when it is absent
 };
 
@@ -93,6 +94,7 @@ Row row_of(const Value& value) {
   row.size_bytes = static_cast<uint64_t>(value["size"].integer_or_zero());
   row.created_s = value["creationTimestamp"].integer_or_zero();
   row.delete_at_s = value["targetDeleteDate"].integer_or_zero();
+  row.locked_s = value["lockedFor"].integer_or_zero();
   row.older_than_loss = value["olderThanLoss"].boolean_or_false();
   row.stands_on_loss = value["standsOnLoss"].boolean_or_false();
   row.tenant = {value["tenant"].text_or_empty(),
@@ -121,6 +123,15 @@ bool is_machine(std::string_view entity);
 std::string entity_tag(std::string_view entity);
 std::string entity_from_tag(std::string_view text);
 
+// What the snapshots of one point have in common.
+struct PointKey {
+  std::string site, entity;
+  int64_t time_s = 0;
+  std::string slot, cluster;  // `cluster`: that has taken it
+  bool operator==(const PointKey&) const = default;
+};
+std::optional<PointKey> point_key_of(const Row& snapshot);  // nothing: it is of no point
+
 struct Point {
   std::string site, entity;  // `site`: where it came from; empty: it was taken here
   std::string slot, policy;
@@ -134,6 +145,7 @@ struct Point {
   bool is_untouched_by_loss() const;
   // It is older than a loss of data, or a copy that was built on such a snapshot.
   bool may_lack_data() const;
+  int64_t locked_s() const;  // the longest of its snapshots
   bool has_tag(std::string_view key) const;
   bool is_at(const std::string& other_site) const;     // which has confirmed it
   const Row* of_volume(std::string_view key) const;    // null: none

@@ -14,6 +14,8 @@ namespace {
 
 constexpr int64_t every_s_min = 300;
 constexpr int64_t tier_after_s_default = 86400;
+// An intruder can write policies too, and fill the disks with locked points.
+constexpr int64_t locked_s_min = 60, locked_s_max = 366 * 86400;
 constexpr int64_t freeze_timeout_s_max = 120;  // TimeoutStopSec of sp-vcctl.service relies on it
 constexpr uint64_t kept_max = 100'000;
 constexpr std::array<const char*, 5> period_keys = {"hourly", "daily", "weekly", "monthly",
@@ -93,7 +95,9 @@ void read_tier(Keys& keys, Policy& policy) {
   }
   if (!api::check_name(api::NameKind::template_, policy.tier).empty())
     keys.fault("tier", in_quotes(policy.tier) + " is not the name of a template");
-  policy.tier_after_s = after_s.value_or(tier_after_s_default);
+  policy.tier_after_s = after_s.value_or(std::max(tier_after_s_default, policy.locked_s));
+  if (policy.tier_after_s < policy.locked_s)
+    keys.fault("tier-after", "a locked point cannot move: give at least the time of 'locked'");
 }
 
 void read_freeze(Keys& keys, Policy& policy) {
@@ -127,6 +131,8 @@ Policy read_policy(Keys& keys, const Config& config, const std::vector<std::stri
   policy.objective_s = keys.seconds("objective", policy.every_s).value_or(2 * policy.every_s);
   policy.after_delete_s = keys.seconds("after-delete");
   policy.remote_after_delete_s = keys.seconds("remote.after-delete");
+  policy.locked_s = keys.seconds("locked", locked_s_min).value_or(0);
+  if (policy.locked_s > locked_s_max) keys.fault("locked", "at most 366d");
   read_tier(keys, policy);
   read_freeze(keys, policy);
   return policy;
@@ -210,6 +216,9 @@ std::vector<std::string> doubts_of(const Config& config) {
       doubt("its rules keep only the newest point: 0 means none, not all");
     else if (policy.remote_keep == Rules())
       doubt("its remote rules keep only the newest point: 0 means none, not all");
+    if (policy.locked_s != 0 && policy.locked_s <= policy.every_s)
+      doubt(fmt::format("locked is only {}, so at times no point is locked: give more than 'every'",
+                        age_text(policy.locked_s)));
     for (const auto& [key, span_s] : {std::pair{"after-delete", policy.after_delete_s},
                                       {"remote.after-delete", policy.remote_after_delete_s}}) {
       if (span_s == 0)

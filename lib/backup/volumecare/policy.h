@@ -32,6 +32,7 @@ struct Policy {
   int64_t objective_s = 0;                       // the newest point there is not to be older
   std::optional<int64_t> after_delete_s;         // nothing: points outlive their volumes for good
   std::optional<int64_t> remote_after_delete_s;  // the same where its points are received
+  int64_t locked_s = 0;                          // how long nobody deletes a point; 0: no lock
   std::string tier;                              // the template for older points; empty: none
   int64_t tier_after_s = 0;                      // the age at which they move there
   std::string freeze;                            // the name of the freeze hook; empty: none

@@ -18,7 +18,8 @@ care::Row row_of(api::ListedVolume listed) {
                 .delete_at_s = listed.delete_at_s,
                 .older_than_loss = listed.older_than_loss,
                 .stands_on_loss = listed.stands_on_loss,
-                .tenant = {std::move(listed.tenant), listed.tenant_generation}};
+                .tenant = {std::move(listed.tenant), listed.tenant_generation},
+                .locked_s = listed.locked_s};
   while (!listed.tags.empty())
     row.tags.insert(row.tags.end(), listed.tags.extract(listed.tags.begin()));
   row.limits = care::limits_text(listed.iops.text_or_empty(), listed.bandwidth.text_or_empty(),

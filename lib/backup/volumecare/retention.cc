@@ -29,6 +29,7 @@ std::string_view why_text(Why why) {
     case Why::delay: return "delete delay";
     case Why::no_policy: return "no policy";
     case Why::newest_intact: return "newest intact";
+    case Why::locked: return "locked";
   }
   SP_UNREACHABLE();
 }

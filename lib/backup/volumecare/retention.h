@@ -32,6 +32,7 @@ enum class Why : uint8_t {
   no_policy,      // nothing says what is to become of it
   moving,         // a move to another member copies it, or compares with it
   newest_intact,  // all newer ones may lack data
+  locked,
 };
 std::string_view why_text(Why why);
 

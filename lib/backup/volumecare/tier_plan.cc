@@ -7,6 +7,7 @@
 #include "api/template_tag.h"
 #include "backup/volumecare/site_config.h"
 #include "backup/volumecare/standing.h"
+#include "cluster/map/lock.h"
 
 namespace sp::care {
 
@@ -159,7 +160,7 @@ bool needs_copy(const Row& snapshot, const std::string& tier) {
 }
 
 bool must_stay(const Row& snapshot) {
-  return snapshot.delete_at_s != 0 || !bases_of(snapshot).empty() ||
+  return snapshot.delete_at_s != 0 || snapshot.locked_s > 0 || !bases_of(snapshot).empty() ||
          !sites_in_tags(snapshot, tag::to).empty() ||
          !sites_in_tags(snapshot, api::site_tag::exported).empty();
 }
@@ -167,6 +168,7 @@ bool must_stay(const Row& snapshot) {
 Tags tags_of_copy(const Row& original, uint64_t copy_serial) {
   Tags tags = original.tags;
   tags.erase(tag::tier_fault);
+  tags.erase(map::lock_tag);
   tags[tag::copy] = copy_tag_of(original);
   tags[tag::order] = fmt::format("{}:{}", original.serial, copy_serial);
   const auto home = tags.try_emplace(std::string(api::template_tag), original.template_name).first;

@@ -26,7 +26,7 @@ constexpr std::string_view copy_ending = ".tier";  // of the name of a copy besi
 std::string copy_tag_of(const Row& original);             // the value of tag::copy
 bool has_copy(const Estate& estate, const Point& point);  // of any snapshot, also an unfinished one
 bool needs_copy(const Row& snapshot, const std::string& tier);
-// Whether its tags or its date keep it where it is.
+// Whether its tags, its date or its lock keep it where it is.
 bool must_stay(const Row& snapshot);
 // What the copy with this serial has when it takes the place of the original.
 Tags tags_of_copy(const Row& original, uint64_t copy_serial);

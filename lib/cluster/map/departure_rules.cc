@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cluster/map/field_codec.h"
+#include "cluster/map/lock.h"
 #include "cluster/map/remote_export_rules.h"
 #include "cluster/map/row_walk.h"
 #include "cluster/map/sector_rules.h"
@@ -180,7 +181,8 @@ std::vector<VolumeId> snapshots_to_go(const Map& map, const Departure& departure
     if (!is_of_point && row.id != lineage.source && !others.snapshots.contains(row.id))
       snapshots.push_back(row.id);
     // What was received or copied is no point of a virtual machine here.
-    if (is_of_point && !row.tags.contains("sp-from") && !row.tags.contains("sp-origin"))
+    if (is_of_point && !row.tags.contains("sp-from") && !row.tags.contains("sp-origin") &&
+        !(row.tags.contains(stand_in_tag) && map.cluster.feature_level >= level_of_locks))
       points.add(row);
   });
   points.append_to(snapshots);
@@ -192,6 +194,7 @@ std::vector<VolumeId> snapshots_to_go(const Map& map, const Departure& departure
 std::map<std::string, std::string> moved_tags(const Map& map, const Volume& row) {
   std::map<std::string, std::string> tags = row.tags;
   if (prefers_large_sectors(map, row)) tags.try_emplace(sector_size_tag, large_sectors_preferred);
+  if (map.cluster.feature_level >= level_of_locks) tags.erase(lock_tag);  // it has its own clock
   return tags;
 }
 

@@ -1,10 +1,13 @@
 #include "cluster/map/witness.h"
 
+#include "cluster/map/lock.h"
+
 namespace sp::map {
 
 // A new command is audited unless it is listed here.
 bool is_audited(const Command& command) {
   if (command.author() != nullptr && !command.author()->request.empty()) return true;
+  if (const auto* const set = command.get_if<SetBucket>()) return set->name != lock_bucket;
   return !command.is<NoteTime, BeginEra, ServiceUp, ServiceDown, HostUp, HostDown, SetActivated,
                      SetPromote, SetEvict, RetargetSets, SplitSets, ColumnFilled, CloseCut,
                      SpliceLayers, BeginPass, NotePass, AttachmentReady, AttachmentKept,

@@ -3,6 +3,7 @@
 #include <bit>
 
 #include "cluster/map/field_codec.h"
+#include "cluster/map/lock.h"
 #include "cluster/map/node_roles.h"
 #include "cluster/map/set_rules.h"
 #include "cluster/map/system_buckets.h"
@@ -46,7 +47,9 @@ BucketBytes bucket_bytes(const map::Map& map, const map::SetBucket& set) {
 
 // What people can add without end.
 bool adds_to_state(const map::Command& command) {
-  if (const auto* set = command.get_if<map::SetBucket>()) return has_value(set->set);
+  // Nobody can delete locked snapshots from a full state unless their clock goes on.
+  if (const auto* set = command.get_if<map::SetBucket>())
+    return has_value(set->set) && set->name != map::lock_bucket;
   if (const auto* update = command.get_if<map::UpdateVolume>()) return has_value(update->tags);
   return command.is<map::CreateBucket>() || command.is<map::CreateVolume>() ||
          command.is<map::CloneVolume>() || command.is<map::OpenCut>() ||

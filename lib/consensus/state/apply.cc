@@ -4,10 +4,36 @@
 
 #include "cluster/map/command_visit.h"
 #include "cluster/map/fault_sets.h"
+#include "cluster/map/lock.h"
 #include "consensus/state/tenants.h"
 #include "consensus/state/trash.h"
 
 namespace sp::state {
+
+namespace {
+
+// Whichever command it is. One that has ended the lock itself may go on.
+Status check_locked_rows_stay(const Draft& draft) {
+  const map::Map& map = draft.map();
+  if (map.cluster.feature_level < map::level_of_locks) return {};
+  const uint64_t now = map::lock_clock(map);
+  const auto& lineages = draft.rows_before().of<map::Lineage>();
+  for (const auto& [id, before] : draft.rows_before().of<map::Volume>()) {
+    if (!before || map::lock_in(before->tags).end <= now) continue;
+    if (const map::Volume* const row = draft.find<map::Volume>(id)) {
+      if (row->transit != 0 || map::is_in_trash(map, id)) SP_CHECK(map::check_not_locked(map, id));
+      continue;
+    }
+    // A snapshot whose cut has failed was never taken.
+    const auto lineage = lineages.find(id);
+    if (lineage != lineages.end() && lineage->second && lineage->second->frozen &&
+        lineage->second->cut == 0)
+      return Error(Code::refused, "snapshot " + id_text(draft, id) + " is locked");
+  }
+  return {};
+}
+
+}  // namespace
 
 Status apply(Draft& draft, const map::Command& command) {
   if (draft.map().cluster.id == 0 && !command.is<map::InitCluster>())
@@ -23,6 +49,8 @@ Status apply(Draft& draft, const map::Command& command) {
   const auto apply_it = [&draft](const auto& c) { return apply_one(draft, c); };
   const bool had_drives_as_fault_sets = map::are_drives_fault_sets(draft.map());
   SP_CHECK(map::visit(command, apply_it));
+  // These have checked it, and a purge applies up to 1024 of them.
+  if (!command.is<map::DeleteVolume, map::TrashVolume>()) SP_CHECK(check_locked_rows_stay(draft));
   if (map::are_drives_fault_sets(draft.map()) != had_drives_as_fault_sets) place_all_groups(draft);
   return check_tenant_quotas(draft, command);
 }

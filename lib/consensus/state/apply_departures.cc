@@ -7,6 +7,8 @@
 
 #include "cluster/map/bound_snapshots.h"
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/lock.h"
+#include "cluster/map/owner.h"
 #include "cluster/map/remote_export_rules.h"
 #include "cluster/map/replica_rules.h"
 #include "consensus/state/apply.h"
@@ -126,6 +128,8 @@ void hand_rows_over(Draft& draft, MoveId id, std::vector<VolumeId> rows) {
     keep_export_behind(draft, row, departure.to);
     forward_attachments(draft, row, departure.to);
     draft.edit<Volume>(row).transit = id;
+    if (draft.map().cluster.feature_level >= level_of_locks)
+      draft.edit<Volume>(row).tags.erase(lock_tag);
   }
   departure.phase = DeparturePhase::handed_over;
 }
@@ -162,26 +166,47 @@ std::set<VolumeId> images_with_clones_here(const Map& map, const std::vector<Vol
   return images;
 }
 
+// A snapshot without a name or a tenant, which has the content of this row.
+Result<VolumeId> keep_content(Draft& draft, VolumeId of, std::map<std::string, std::string> tags,
+                              int64_t delete_at_s) {
+  SP_TRY(const VolumeId id, new_volume_id(draft, id_text(draft, of)));
+  const Volume old = *draft.find<Volume>(of);
+  const VolumeId layer = lineage_of(draft, of).layer;
+  take_hold_of_layer(draft, layer);
+  draft.edit<Lineage>(id) = {
+      .volume = id, .layer = layer, .frozen = true, .source = id, .delete_at_s = delete_at_s};
+  draft.edit<Volume>(id) = {.id = id,
+                            .size_bytes = old.size_bytes,
+                            .template_name = old.template_name,
+                            .group = old.group,
+                            .root = old.root,
+                            .created_ms = old.created_ms,
+                            .tags = std::move(tags)};
+  return id;
+}
+
 // Without it, the oldest clone would be billed for the image, and each clone that moves later would
 // arrive as a full copy. A move does not fail for lack of it.
 void leave_replica_behind(Draft& draft, VolumeId image) {
-  const auto id = new_volume_id(draft, id_text(draft, image));
-  if (!id.ok()) return;
-  const Volume old = *draft.find<Volume>(image);
   const GlobalId born = born_of(draft.map(), image);
-  const VolumeId layer = layer_of(draft.map(), image);
-  take_hold_of_layer(draft, layer);
-  draft.edit<Lineage>(*id) = {
-      .volume = *id, .layer = layer, .frozen = true, .source = *id, .delete_at_s = with_last_child};
-  draft.edit<Volume>(*id) = {
-      .id = *id,
-      .size_bytes = old.size_bytes,
-      .template_name = old.template_name,
-      .group = old.group,
-      .root = old.root,
-      .created_ms = old.created_ms,
-      .tags = {{std::string(replica_tag), global_id_text(born.cluster, born.serial)}}};
-  draft.edit<Replica>(*id) = {*id, born.cluster, born.serial};
+  const auto id = keep_content(
+      draft, image, {{std::string(replica_tag), global_id_text(born.cluster, born.serial)}},
+      with_last_child);
+  if (id.ok()) draft.edit<Replica>(*id) = {*id, born.cluster, born.serial};
+}
+
+// An intruder can add a member of their own. So the content of a locked snapshot stays here too.
+// Its date has come already, so it goes when its lock ends.
+Status leave_stand_in(Draft& draft, const Volume& locked, int64_t moved_ms) {
+  std::map<std::string, std::string> tags = locked.tags;
+  std::erase_if(tags, [](const auto& tag) {
+    return tag.first.starts_with("sp-") && tag.first != lock_tag && tag.first != "sp-unfrozen";
+  });
+  tags[stand_in_tag] = global_id_text(draft.map(), locked.id);
+  if (!locked.tenant.empty())
+    tags[owner_tag] = owner_to_tag(owner_named(draft.map(), locked.tenant));
+  SP_CHECK(keep_content(draft, locked.id, std::move(tags), std::max<int64_t>(moved_ms / 1000, 1)));
+  return {};
 }
 
 bool can_hand_over(const Map& map, const Departure& departure,
@@ -213,20 +238,9 @@ Status hand_over_again(Draft& draft, const Departure& departure, const HandOver&
 // A new row takes over its layer. The data may have been freed, so nothing may take that row for a
 // recovery point, or bill it.
 Status retire_row(Draft& draft, VolumeId id, ClusterId owner) {
-  SP_TRY(const VolumeId kept, new_volume_id(draft, id_text(draft, id)));
-  const Volume old = *draft.find<Volume>(id);
-  const VolumeId layer = lineage_of(draft, id).layer;
-  ++draft.edit<Layer>(layer).holders;
-  draft.edit<Lineage>(kept) = {.volume = kept, .layer = layer, .frozen = true, .source = kept};
-  draft.edit<Volume>(kept) = {
-      .id = kept,
-      .size_bytes = old.size_bytes,
-      .template_name = old.template_name,
-      .group = old.group,
-      .root = old.root,
-      .created_ms = old.created_ms,
-      .tags = {{"salvaged", "outdated"}, {"was", global_id_text(draft.map(), id)}}};
-  draft.erase<Shadow>(old.name);
+  SP_CHECK(keep_content(draft, id,
+                        {{"salvaged", "outdated"}, {"was", global_id_text(draft.map(), id)}}, 0));
+  draft.erase<Shadow>(draft.find<Volume>(id)->name);
   const VolumeId key = export_key(draft.map(), id);
   keep_export_behind(draft, id, owner);
   keep_for_tokens(draft, {id});
@@ -420,10 +434,14 @@ Status apply_one(Draft& draft, const HandOver& command) {
       !SP_PLANTED_BUG(departure_ignores_manifest))
     return Error(Code::stale, "a volume has changed meanwhile");
   SP_PROBE(departure_handed_over);
+  std::vector<Volume> locked;
+  for (const VolumeId id : command.snapshots)
+    if (is_locked(draft.map(), id)) locked.push_back(*draft.find<Volume>(id));
   hand_rows_over(draft, command.id, command.snapshots);
   // Not after a rebuild, because the data of the images may have been freed by then.
   for (const VolumeId image : images_with_clones_here(draft.map(), command.snapshots))
     leave_replica_behind(draft, image);
+  for (const Volume& row : locked) SP_CHECK(leave_stand_in(draft, row, found->started_ms));
   return {};
 }
 

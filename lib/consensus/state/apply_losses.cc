@@ -3,6 +3,7 @@
 #include <set>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/lock.h"
 #include "cluster/map/loss_rules.h"
 #include "cluster/map/outdated_disks.h"
 #include "cluster/map/set_rules.h"
@@ -69,6 +70,17 @@ void leave_to_damaged_copies(Draft& draft, const AcceptLoss& command, const Disk
   for (const DiskSet& set : changed) draft.edit<DiskSet>(set.id) = set;
 }
 
+// The API can take intact disks out, so "down" does not prove that their data is gone.
+Status check_no_locked_point_in(const Draft& draft, const std::set<GroupId>& groups) {
+  if (groups.empty()) return {};
+  for (const auto& [id, row] : draft.map().volumes)
+    if (groups.contains(row.group) && locked_for_s(draft.map(), row) > 0)
+      return locked_error(draft.map(), row)
+          .with("template '" + row.template_name +
+                "' would lose data: bring the disk back, or let root end the locks there");
+  return {};
+}
+
 }  // namespace
 
 Status apply_one(Draft& draft, const AcceptLoss& command) {
@@ -125,6 +137,7 @@ Status apply_one(Draft& draft, const AcceptLoss& command) {
     draft.edit<DiskSet>(id) = std::move(set);
     losing.insert(id.group);
   }
+  SP_CHECK(check_no_locked_point_in(draft, losing));
   return knows_systems ? end_moves_into(draft, losing) : Status();
 }
 

@@ -2,6 +2,7 @@
 #include <set>
 
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/lock.h"
 #include "cluster/map/tenant_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
@@ -86,6 +87,10 @@ Status add_to_cut(Draft& draft, const Volume& source, const OpenCut::Item& item,
   row.tags.clear();
   for (const auto& [key, value] : item.tags)
     if (!value.empty()) row.tags.emplace(key, value);
+  // A command can wait for any time before it is agreed, so the lock begins here.
+  if (const Lock asked = lock_in(row.tags);
+      asked.minutes != 0 && draft.map().cluster.feature_level >= level_of_locks)
+    row.tags[lock_tag] = Lock::from_now(draft.map(), asked.minutes).text();
   Lineage& of_source = lineage_of(draft, source.id);
   of_source.cut = cut;
   take_hold_of_layer(draft, of_source.layer);
@@ -128,6 +133,9 @@ Status apply_one(Draft& draft, const FreezeVolume& command) {
     SP_CHECK(check_name("snapshot", volume->name, NameStyle::snapshot));
   SP_CHECK(check_not_trimmed(draft, who, command.volume));
   SP_CHECK(check_detached(draft, who, command.volume));
+  // Whoever writes to a volume may tag it.
+  if (draft.map().cluster.feature_level >= level_of_locks)
+    draft.edit<Volume>(command.volume).tags.erase(lock_tag);
   Lineage& lineage = lineage_of(draft, command.volume);
   lineage.frozen = true;
   lineage.cut = command.volume;
@@ -267,6 +275,7 @@ Status apply_one(Draft& draft, const UpdateSnapshot& command) {
   SP_CHECK(check_not_in_doubt(draft, volume_text(draft, *row), row->id));
   if (command.delete_at_s != 0)
     SP_CHECK(check_not_moving(draft, volume_text(draft, *row), row->id));
+  SP_CHECK(check_date_of_locked(draft.map(), row->id, command.delete_at_s));
   draft.edit<Lineage>(command.snapshot).delete_at_s = command.delete_at_s;
   return {};
 }

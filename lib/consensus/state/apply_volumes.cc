@@ -1,6 +1,7 @@
 // Volumes. What a snapshot and a volume have in common is here too; the rest: apply_snapshots.cc.
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/global_id.h"
+#include "cluster/map/lock.h"
 #include "cluster/map/taken_of.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
@@ -137,6 +138,7 @@ Status apply_one(Draft& draft, const UpdateVolume& command) {
   }
   if (command.limits) row.limits = *command.limits;
   SP_CHECK(check_tags(command.tags));
+  SP_CHECK(check_tags_of_locked(draft.map(), row.id, command.tags));
   for (const auto& [key, value] : command.tags) {
     if (value.empty())
       row.tags.erase(key);
@@ -165,6 +167,7 @@ Status check_deletable(Draft& draft, VolumeId volume) {
   const Volume* const known = draft.find<Volume>(volume);
   if (known == nullptr) return no_volume(draft, volume);
   const std::string who = volume_text(draft, *known);
+  SP_CHECK(check_not_locked(draft.map(), volume));
   SP_CHECK(check_not_in_transit(draft, volume));
   SP_CHECK(check_not_in_cut(draft, who, volume));
   SP_CHECK(check_not_moving(draft, who, volume));

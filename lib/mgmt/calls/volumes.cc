@@ -43,6 +43,7 @@ void put_short_row(Json& json, const map::Map& map, const map::Volume& volume) {
   json.end_object().put("templateName", volume.template_name);
   put_limits(json.put_number("visibleVolumeId", volume.id), volume.limits);
   put_losses(json, map, volume);
+  put_lock(json, map, volume);
   put_owner(json, map, volume);
   const auto lineage = map.lineages.find(volume.id);
   if (lineage != map.lineages.end() && lineage->second.frozen && lineage->second.delete_at_s > 0)

@@ -2,6 +2,7 @@
 
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/lock.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/jobs/purger.h"
 #include "mgmt/planning/point_rules.h"
@@ -53,7 +54,7 @@ bool begin_due_deletions(Job& job) {
     if (!is_due(map, lineage, now_s, in_use) || lineage.cut != 0 || is_attached(map, id)) continue;
     if (map::move_that_needs(map, id) != nullptr || map::is_exported(map, id)) continue;
     if (map::is_in_transit(map, id) || map::departure_of(map, id) != nullptr) continue;
-    if (locks.kept.contains(id)) continue;
+    if (locks.kept.contains(id) || map::is_locked(map, id)) continue;
     if (!needed_by_moves) needed_by_moves = snapshots_needed_by_moves(core);
     if (needed_by_moves->contains(id)) continue;
     if (locks.expiring.size() >= deletions_in_flight_max) return false;

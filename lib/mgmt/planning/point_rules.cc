@@ -99,15 +99,6 @@ Status check_date_of_point(const map::Map& map, VolumeId id, int64_t delete_at_s
   return is_held(map, id) ? held_error(map, *row) : Status();
 }
 
-std::vector<VolumeId> deleted_by(const map::Command& command) {
-  if (const auto* c = command.get_if<map::DeleteVolume>()) return {c->volume};
-  if (const auto* c = command.get_if<map::TrashVolume>()) return {c->volume};
-  std::vector<VolumeId> ids;
-  if (const auto* c = command.get_if<map::PurgeVolumes>())
-    for (const map::Seen& seen : c->premise.volumes) ids.push_back(seen.volume);
-  return ids;
-}
-
 bool is_kept_for_admin(const map::Map& map, VolumeId id) {
   const map::Volume* const row = living_snapshot(map, id);
   return row != nullptr && (makes_point(row->tags) || has_hold(*row));
@@ -141,6 +132,15 @@ bool creates_point(const map::Map& map, const map::Command& command) {
 }
 
 }  // namespace
+
+std::vector<VolumeId> deleted_by(const map::Command& command) {
+  if (const auto* c = command.get_if<map::DeleteVolume>()) return {c->volume};
+  if (const auto* c = command.get_if<map::TrashVolume>()) return {c->volume};
+  std::vector<VolumeId> ids;
+  if (const auto* c = command.get_if<map::PurgeVolumes>())
+    for (const map::Seen& seen : c->premise.volumes) ids.push_back(seen.volume);
+  return ids;
+}
 
 bool is_of_point(const map::Map& map, VolumeId id) {
   const map::Volume* const row = living_snapshot(map, id);

@@ -2,10 +2,14 @@
 // Pure functions of the map.
 #pragma once
 #include <string>
+#include <vector>
 
 #include "cluster/map/command.h"
 
 namespace sp::mgmt {
+
+// The volumes and snapshots that the command deletes, or moves to the trash.
+std::vector<VolumeId> deleted_by(const map::Command& command);
 
 // A snapshot of a recovery point, or its copy on a lower tier.
 bool is_of_point(const map::Map& map, VolumeId id);

@@ -8,6 +8,7 @@
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/band_rules.h"
 #include "cluster/map/busy.h"
+#include "cluster/map/lock.h"
 #include "cluster/map/loss_rules.h"
 #include "cluster/map/owner.h"
 #include "cluster/map/striping.h"
@@ -281,6 +282,7 @@ void put_snapshot(Json& json, const map::Map& map, const Parents& parents,
   json.put("onVolume", source_name_of(map, parents, snapshot));
   if (lineage.delete_at_s > 0)
     json.put_number("targetDeleteDate", static_cast<uint64_t>(lineage.delete_at_s));
+  put_lock(json, map, snapshot);
   json.put_boolean("bound", lineage.delete_at_s == map::with_last_child);
   json.put("backupOfGlobalId", global_id_of(identity_of(map, snapshot)));
   json.put("keptBy", kept_by(map, parents, lineage));
@@ -289,6 +291,10 @@ void put_snapshot(Json& json, const map::Map& map, const Parents& parents,
 }
 
 }  // namespace
+
+void put_lock(Json& json, const map::Map& map, const map::Volume& snapshot) {
+  if (const int64_t left_s = map::locked_for_s(map, snapshot)) json.key("lockedFor").number(left_s);
+}
 
 void put_losses(Json& json, const map::Map& map, const map::Volume& volume) {
   if (!map::has_lost_since(map, volume.group, 0)) return;

@@ -97,6 +97,7 @@ uint64_t freed_without(const Usage& usage, VolumeId volume);
 void put_volume(Json& json, const map::Map& map, const Parents& parents, const map::Volume& volume);
 // The members of that which say how an accepted loss of data concerns it. Mostly there are none.
 void put_losses(Json& json, const map::Map& map, const map::Volume& volume);
+void put_lock(Json& json, const map::Map& map, const map::Volume& snapshot);  // lockedFor
 void put_owner(Json& json, const map::Map& map, const map::Volume& volume);
 // How many objects of the volume are on the set of this index, of `set_count` in its group.
 uint64_t objects_on(const map::Map& map, const map::Volume& volume, uint64_t set_count,

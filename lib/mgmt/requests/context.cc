@@ -13,6 +13,7 @@
 #include "mgmt/planning/trash_watch.h"
 #include "mgmt/requests/context.h"
 #include "mgmt/requests/permits.h"
+#include "mgmt/requests/token_watch.h"
 #include "platform/base/planted.h"
 
 namespace sp::mgmt {
@@ -127,6 +128,7 @@ Task<Result<Context::Proposed>> Context::try_propose(map::Command command) {
   if (faults_) SP_CO_CHECK(faults_->finish());
   SP_CO_CHECK(check_command(*this, command));
   const TrashWatch trash(map(), command);
+  TokenWatch token(*this, command);
   const io::Instant deadline = core_.now() + moment_max;
   while (true) {
     map::Command attempt = command;
@@ -144,6 +146,7 @@ Task<Result<Context::Proposed>> Context::try_propose(map::Command command) {
         host().log.info(gone, {{"from", from()}});
         if (!caller_.is_confined()) note(gone);
       }
+      SP_AWAIT_DONE(token.record());
       co_return Proposed{*index};
     }
     // A doubt lasts while another member is silent, and all other changes would wait for the turn.

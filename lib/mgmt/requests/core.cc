@@ -43,6 +43,13 @@ Task<Result<uint64_t>> Core::propose(const map::Command& command) {
   return Task<Result<uint64_t>>::from_callback([&](auto done) { member.command(command, done); });
 }
 
+Task<Status> Core::create_bucket(std::string name) {
+  if (map().buckets.contains(name)) co_return {};
+  SP_AWAIT_VALUE(const Result<uint64_t> created, propose(map::CreateBucket{name}));
+  if (!created.ok() && created.error().code() != Code::exists) co_return created.error();
+  co_return {};
+}
+
 Task<Status> Core::confirm(uint64_t index, io::Duration timeout) {
   return Task<Status>::from_callback([&](auto done) { member.confirm(index, timeout, done); });
 }

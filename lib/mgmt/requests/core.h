@@ -34,6 +34,7 @@ class Core {
 
   // As the methods of the Member.
   Task<Result<uint64_t>> propose(const map::Command& command);
+  Task<Status> create_bucket(std::string name);  // unless it exists
   Task<Status> confirm(uint64_t index, io::Duration timeout);
   Task<Result<Reports>> reports();
   Task<Usage> count_usage();  // empty if this service cannot count

@@ -18,6 +18,7 @@
 #include "mgmt/planning/scope.h"
 #include "mgmt/planning/settings.h"
 #include "mgmt/planning/snapshot_names.h"
+#include "mgmt/requests/lock_checks.h"
 
 namespace sp::mgmt {
 
@@ -328,6 +329,7 @@ Status check_command(Context& context, const map::Command& command) {
   if (caller.is_confined()) SP_CHECK(forbid(context, TenantPermits(context).why_not(command)));
   if (caller.role != Role::admin)
     SP_CHECK(forbid(context, why_points_need_admin(context.map(), command)));
+  SP_CHECK(check_locks_stay(context.core(), command));
   return check_points_stay(context.map(), command);
 }
 

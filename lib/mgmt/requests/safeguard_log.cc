@@ -30,10 +30,7 @@ Pairs safeguard_events(const map::Map& map, SafeguardEvent event, int64_t since_
 }
 
 Task<Status> store_safeguard_event(Core& core, SafeguardEvent event, std::string text) {
-  if (!core.map().buckets.contains(safeguards_bucket)) {
-    SP_AWAIT_VALUE(const auto created, core.propose(map::CreateBucket{safeguards_bucket}));
-    if (!created.ok() && created.error().code() != Code::exists) co_return created.error();
-  }
+  SP_AWAIT_CHECK(core.create_bucket(safeguards_bucket));
   map::SetBucket command{.name = safeguards_bucket};
   for (Pairs kept = safeguard_events(core.map(), event, 0); kept.size() >= safeguard_events_kept;
        kept.erase(kept.begin()))

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "cluster/map/volume_guards.h"
+#include "mgmt/planning/lock_rules.h"
 #include "mgmt/planning/object_room.h"
 #include "mgmt/planning/snapshot_names.h"
 
@@ -104,6 +105,7 @@ void add_to_cut(Context& context, map::OpenCut& open, map::OpenCut::Item item) {
     item.name = made_name(context.map(), context.volume_names(), volume, open.created_ms, taken);
   }
   map::erase_gates(item.tags);
+  ask_for_lock(context.map(), item.tags);
   open.items.push_back(std::move(item));
 }
 

@@ -18,6 +18,7 @@
 #include "mgmt/planning/trash_room.h"
 #include "mgmt/requests/context.h"
 #include "mgmt/requests/safeguard_log.h"
+#include "mgmt/requests/token_watch.h"
 #include "mgmt/status/audit_warnings.h"
 #include "mgmt/status/client_warnings.h"
 #include "mgmt/status/disk_warnings.h"
@@ -268,6 +269,7 @@ Findings put_parts(Json& json, Context& context, const Result<Reports>& reports)
     small_device_warnings(map, known, findings);
     find_early_deletions(map, now_ms, findings);
     find_safeguard_events(map, now_ms, findings);
+    find_token_harm(map, now_ms, findings);
     job_warnings(context, findings);
     drives.find(findings);
     if (!is_hardened(map, now_ms))

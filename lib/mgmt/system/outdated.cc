@@ -12,6 +12,7 @@
 
 #include "api/fields.h"
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/lock.h"
 #include "cluster/map/system_rules.h"
 #include "mgmt/system/peers.h"
 
@@ -77,7 +78,9 @@ Task<bool> retire_outdated(Job& job, ClusterId member, MovedRows rows) {
     if (row == nullptr || row->created_ms != created_ms || row->moves >= moves || row->transit != 0)
       continue;
     has_found = true;
-    if (!in_doubt.contains(row->id)) retire.items.push_back({row->id, moves});
+    // The word of another member does not end a lock.
+    if (!in_doubt.contains(row->id) && !map::is_locked(map, row->id))
+      retire.items.push_back({row->id, moves});
   }
   if (!retire.items.empty() || retire.serial_last != 0) {
     core.host.log.warning("volumes of the rebuilt state have moved to another member since",

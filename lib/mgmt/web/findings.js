@@ -62,6 +62,7 @@ export const firstCommands = {
   'SETS-FEW': 'sp-template sets',
   'REQUESTS-WAIT': 'sp-status',
   'TOKEN-ENDS': 'sp-token list',
+  'TOKEN-DESTROYS': 'sp-audit',
   'BANDS-DOWN': 'sp-disk list',
   'COLUMNS-MISSING': 'sp-disk list',
   'COLUMNS-CROWDED': 'sp-template status',

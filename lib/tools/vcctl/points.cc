@@ -151,6 +151,8 @@ Status check_forgettable(const Chosen& chosen, const care::Point& point) {
   if (care::names_a_volume(chosen.called) && care::is_instance(estate, point.entity) &&
       point.snapshots.size() > 1)
     return refuse(fmt::format("has other volumes too: name {} to delete all of it", point.entity));
+  if (point.locked_s() > 0)
+    return refuse(fmt::format("is locked for {} more", care::age_text(point.locked_s())));
   if (point.has_tag(care::tag::hold)) return refuse("is held: 'sp-vcctl release' ends that");
   for (const care::Row& snapshot : point.snapshots)
     if (estate.attached.contains(snapshot.global_id))

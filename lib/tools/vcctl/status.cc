@@ -54,6 +54,7 @@ void put_entry(api::Json& json, const keeper::View& view, const care::KeptPoint&
   json.put("from", point.site).put("at", at != nullptr ? at->name : "");
   json.put("kept", at != nullptr ? "" : care::why_text(kept.why));
   json.put("hold", at != nullptr ? "" : care::reason_of(point));
+  json.key("lockedFor").number(at != nullptr ? int64_t{0} : point.locked_s());
   json.put("unfrozen", care::unfrozen_reason_of(point));
   json.put("tier", at != nullptr ? "" : tier_of(point)).end_object();
 }
@@ -118,7 +119,8 @@ cli::Table table_of_points(const keeper::View& view, const care::Standing& stand
                     {"hold", "HOLD"},
                     {"machine", "MACHINE"},
                     {"tier", "TIER"},
-                    {"freeze", "FREEZE"}});
+                    {"freeze", "FREEZE"},
+                    {"locked", "LOCKED"}});
   for (const care::KeptPoint& kept : standing.points) {
     const care::Point& point = *kept.point;
     std::string sites;
@@ -134,7 +136,8 @@ cli::Table table_of_points(const keeper::View& view, const care::Standing& stand
                : point.entity != standing.entity ? point.entity
                                                  : "-",
                tier_of(point).empty() ? "-" : tier_of(point),
-               care::unfrozen_reason_of(point).empty() ? "-" : "failed"});
+               care::unfrozen_reason_of(point).empty() ? "-" : "failed",
+               point.locked_s() > 0 ? care::age_text(point.locked_s()) : "-"});
   }
   return table;
 }

@@ -815,6 +815,15 @@ groups:
           when: 'A token that is in use expires within 7 days, or a rebuild of the state has suspended tokens.'
           fix: 'sp-token list'
           see: 'TOKEN-ENDS'
+      - alert: TokenDestroys
+        expr: |
+          max by (cluster) (last_over_time(sp_findings{code="TOKEN-DESTROYS", severity="warning"}[30s])) > 0
+        labels: {severity: warning, source: management}
+        annotations:
+          summary: 'an API token has ended policies, or has deleted many volumes'
+          when: 'In the last 7 days, a token has ended the recovery points of a volume, shortened their locks, or deleted many volumes within an hour.'
+          fix: 'sp-status'
+          see: 'TOKEN-DESTROYS'
       - alert: ScrubLate
         expr: |
           max by (cluster) (last_over_time(sp_findings{code="SCRUB-LATE", severity="warning"}[30s])) > 0

@@ -38,6 +38,23 @@ TEST_CASE(
   CHECK(shelf.snapshots.size() == 30);
 }
 
+TEST_CASE("locked points stay whatever the rules say, and then go without the brake") {
+  Shelf shelf(all_under("every = 1h\nlast = 1\nlocked = 3h"));
+  for (int n = 0; n < 60; ++n) shelf.add_volume("v" + std::to_string(n), {});
+  CHECK(snapshots_after(shelf.estate(), shelf.estate().entities.begin()->first,
+                        {epoch, epoch, epoch}, 1) == 3);
+  for (int64_t n = 0; n < 6; ++n) {
+    const int64_t now_s = epoch + n * hour;
+    shelf.take_due(now_s);
+    for (Row& row : shelf.snapshots)
+      row.locked_s = std::max<int64_t>(row.created_s + 3 * hour - now_s, 0);
+    const Estate estate = shelf.estate();
+    const Pruning pruning = plan_pruning(estate, {now_s, now_s, now_s});
+    CHECK(std::ranges::all_of(pruning.deletions, &Pruning::Deletion::for_good));
+    CHECK(shelf.prune({now_s, now_s, now_s}) == (n < 3 ? 0 : 60));
+  }
+}
+
 TEST_CASE("the choice of another policy for a volume ends none of its points early") {
   Shelf shelf(all_under("every = 1d\nlast = 10\nafter-delete = 30d") +
               "[policy:q]\nevery = 5m\nlast = 1\nafter-delete = 1h\n");

@@ -40,6 +40,8 @@ const std::vector<CodeElsewhere> codes_elsewhere = {
      R"(findings(bench), "")"},
     {"TOKEN-ENDS", "unit/mgmt/tokens_test.cc", "were in use have expired",
      R"(CHECK_FALSE(mentions(bench.call("GET", "SpStatus"), "TOKEN-ENDS")))"},
+    {"TOKEN-DESTROYS", "unit/mgmt/locks_test.cc", "has ended the policy or the locks",
+     R"(CHECK(bench.harm() == ""))"},
     {"STRIPES-LOST", "unit/mgmt/erasure_test.cc", "STRIPES-LOST", R"(finds("STRIPES-"))"},
     {"STRIPES-WRONG", "unit/mgmt/erasure_test.cc", "STRIPES-WRONG", R"(finds("STRIPES-"))"},
     {"TARGET-ALONE", "unit/mgmt/targets_test.cc", "warning TARGET-ALONE", R"("0 of 2, critical)"},

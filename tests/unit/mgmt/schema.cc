@@ -66,8 +66,8 @@ constexpr std::string_view kinds[] = {
     "SnapshotStatus;+SnapshotMore;+VolumeStatus",
     "SnapshotStatusQuick;+SnapshotMore;+VolumeStatusQuick",
     "SnapshotMore;autoName=bool;backup?=bool;backupOfGlobalId?=gid;backupOfVisibleVolumeId?=int;"
-    "bound=bool;deleted=bool;keptBy=str;onVolume=volume;recoveringFromRemote=bool;"
-    "snapshot=true;targetDeleteDate?=int;transient=bool",
+    "bound=bool;deleted=bool;keptBy=str;lockedFor?=int;onVolume=volume;"
+    "recoveringFromRemote=bool;snapshot=true;targetDeleteDate?=int;transient=bool",
     "SnapshotSummary;+SnapshotMore;+VolumeSummary",
     "MaintenanceNodeDesc;description=str;duration=int;nodeId=int;overrun=bool;remaining?=int;"
     "started=int",

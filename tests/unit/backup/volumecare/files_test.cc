@@ -47,6 +47,19 @@ TEST_CASE("rules that throw points away, and are hardly meant, are questioned") 
   CHECK(doubts("hourly = 0\ndaily = 7\nafter-delete = 1d") == 0);
 }
 
+TEST_CASE("a lock has bounds, and points reach a lower tier only after it") {
+  const auto with = [](const std::string& keys) {
+    return parse_config("[policy:p]\nevery = 1h\nlast = 1\n" + keys, "f");
+  };
+  for (const char* keys :
+       {"locked = 59s", "locked = 367d", "locked = 2d\ntier = t\ntier-after = 1d"})
+    CHECK_MESSAGE(!with(keys).ok(), keys);
+  for (const char* keys : {"locked = 366d", "locked = 2d\ntier = t\ntier-after = 2d"})
+    CHECK_MESSAGE(doubts_of(*with(keys)).empty(), keys);
+  CHECK(doubts_of(*with("locked = 1m")).size() == 1);
+  CHECK(with("locked = 7d\ntier = t")->find("p")->tier_after_s == 7 * 86400);
+}
+
 TEST_CASE("all faults of a policy file are told at once, each with its line") {
   const std::string told = faults_of(
       "early = 1\n[format]\nversion = 2\n[volumecare]\nremote = rome\n[policy:a]\nevery = 1m\n"

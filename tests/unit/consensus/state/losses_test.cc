@@ -1,4 +1,5 @@
 // Data that is given up, because every disk that had it is gone.
+#include "cluster/map/lock.h"
 #include "cluster/map/outdated_disks.h"
 #include "world.h"
 
@@ -64,6 +65,18 @@ TEST_CASE(
   CHECK_EQ(lost_objects(world.map(), id, fresh), 0);
   CHECK(below_with_lost(world.map(), id.group, fresh).empty());
   CHECK_EQ(below_with_lost(world.map(), id.group, old), std::vector<VolumeId>{layer_of_lost});
+}
+
+TEST_CASE("no loss is accepted in a template that has a locked snapshot") {
+  World world;
+  world.done(RaiseFeatureLevel{level_of_locks});
+  world.done(create_volume("v"));
+  world.done(OpenCut{{{1, "point", {{lock_tag, Lock{0, 5}.text()}}}}});
+  world.done(CloseCut{2, true});
+  const AcceptLoss loss{lose_all_but_word(world), 0, now, 0};
+  world.refused(loss, Code::refused, "'point' is part of a recovery point that is locked");
+  world.done(UpdateVolume{.volume = 2, .tags = {{lock_tag, Lock{0, 5}.text()}}});
+  world.done(loss);
 }
 
 TEST_CASE("a move to disks that lose data is cancelled, from feature level 9 on") {

@@ -1,5 +1,6 @@
 // Moves between members, command by command: what a late or repeated command may not change.
 #include "cluster/map/departure_rules.h"
+#include "cluster/map/lock.h"
 #include "cluster/map/replica_rules.h"
 #include "cluster/map/system_rules.h"
 #include "world.h"
@@ -72,6 +73,52 @@ TEST_CASE("a hand-over needs its hold and its manifest, and is final") {
 
   world.done(map::EndDeparture{the_move, true});
   CHECK(world.map().volumes.empty());
+}
+
+TEST_CASE("no other member takes the content of a locked snapshot away") {
+  MemberWorld world;
+  world.done(map::RaiseFeatureLevel{map::level_of_locks});
+  world.done(create_volume("v"));
+  const map::OpenCut take{{{1,
+                            "point",
+                            {{map::lock_tag, map::Lock{0, 5}.text()},
+                             {"vc-entity", "cvm:1"},
+                             {"vc-volume", map::global_id_text(world.map(), 1)},
+                             {"sp-hold", "law"}}}}};
+  world.done(take);
+  world.done(map::CloseCut{2, false});
+  world.done(take);
+  const VolumeId point = world.map().find_volume("point")->id;
+  world.done(map::CloseCut{point, true});
+  const VolumeId layer = map::layer_of(world.map(), point);
+  world.refused(map::DeleteVolume{point}, Code::refused, "locked for 6m");
+  world.refused(map::TrashVolume{point}, Code::refused, "locked");
+  world.refused(map::UpdateSnapshot{point, 1}, Code::refused, "locked");
+  world.refused(map::UpdateVolume{.volume = point, .tags = {{"vc-entity", ""}}}, Code::refused,
+                "locked");
+  world.refused(map::RetireOutdated{other_member, {{point, 1}}}, Code::refused, "locked");
+
+  world.done(
+      map::BeginDeparture{{.id = the_move, .to = other_member, .volumes = {1}, .entity = "cvm:1"}});
+  map::HandOver decision = world.hold();
+  decision.snapshots = {point};
+  const map::Manifest manifest = manifest_of(world.map(), world.departure(), {point});
+  CHECK_FALSE(manifest.rows.at(1).tags.contains(map::lock_tag));
+  decision.checksum = checksum_of(manifest);
+  world.done(decision);
+  world.done(map::EndDeparture{the_move, true});
+
+  REQUIRE_EQ(world.map().volumes.size(), 1);
+  const map::Volume stand_in = world.map().volumes.begin()->second;
+  CHECK_EQ(map::layer_of(world.map(), stand_in.id), layer);
+  CHECK_EQ(stand_in.tags.at("vc-entity"), "cvm:1");
+  CHECK_FALSE(stand_in.tags.contains("sp-hold"));
+  CHECK(world.map().lineages.at(stand_in.id).delete_at_s > 0);
+  world.done(map::CreateBucket{map::lock_bucket});
+  world.done(map::SetBucket{map::lock_bucket, {}, {{map::lock_clock_key, "5"}}});
+  world.refused(map::DeleteVolume{stand_in.id}, Code::refused, "locked for 1m");
+  world.done(map::SetBucket{map::lock_bucket, {}, {{map::lock_clock_key, "6"}}});
+  world.done(map::DeleteVolume{stand_in.id});
 }
 
 TEST_CASE("an earlier mover cannot change a copy that a later one has made") {
