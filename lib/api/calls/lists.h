@@ -3,6 +3,7 @@
 // list never looks like a list of deleted volumes.
 #pragma once
 #include "api/call.h"
+#include "api/calls/list_filter.h"
 
 namespace sp::api {
 
@@ -45,7 +46,11 @@ struct VolumesList {
                                  needs(Role::viewer, Scope::tenants_and_hosts), lists_all_members};
   using Answer = std::vector<ListedVolume>;
   std::vector<std::string> members{};  // of each row; empty: all
-  void fields(Schema& v) { v("members", members, as::optional | as::texts(listed_members_max)); }
+  ListFilter filter{};
+  void fields(Schema& v) {
+    v("members", members, as::optional | as::texts(listed_members_max));
+    filter.fields(v);
+  }
 };
 
 struct SnapshotsList {
@@ -53,7 +58,11 @@ struct SnapshotsList {
                                  needs(Role::viewer, Scope::tenants_and_hosts), lists_all_members};
   using Answer = std::vector<ListedVolume>;
   std::vector<std::string> members{};  // of each row; empty: all
-  void fields(Schema& v) { v("members", members, as::optional | as::texts(listed_members_max)); }
+  ListFilter filter{};
+  void fields(Schema& v) {
+    v("members", members, as::optional | as::texts(listed_members_max));
+    filter.fields(v);
+  }
 };
 
 struct LocatedVolume {

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <ctime>
 
+#include "api/calls/lists.h"
 #include "api/calls/volumes.h"
 #include "api/utf8.h"
 #include "cluster/map/system_rules.h"
@@ -365,8 +366,10 @@ Result<api::Value> Remote::send(const AnyCall& call) {
   return answer;
 }
 
-Result<api::Value> Remote::get(const std::string& call, const std::vector<std::string>& members) {
-  return send(api::EncodedCall{.path = call, .members = members});
+Result<api::Value> Remote::get(const std::string& call, const std::vector<std::string>& members,
+                               const api::ListFilter& filter) {
+  if (filter == api::ListFilter()) return send(api::EncodedCall{.path = call, .members = members});
+  return send(api::EncodedCall{.path = call, .json = encode(api::VolumesList{members, filter})});
 }
 
 int Remote::print(const api::Value& data, const char* columns_text, bool upright,
@@ -422,20 +425,20 @@ int Remote::list(const std::string& call, const char* columns_text,
 }
 
 int Remote::list_everywhere(const std::string& call, const char* columns_text,
-                            const char* more_in_system) {
+                            const char* more_in_system, const api::ListFilter& filter) {
   std::vector<std::string> shown;
   const std::string with_member = std::string(columns_text) + ", member IN" + more_in_system;
   // Only a member of a system has the further columns.
   if (output.format != Format::json && *more_in_system == '\0')
     for (const auto& field : fields_of(columns_text)) shown.push_back(field.key);
-  const auto data = everywhere().get(call, shown);
+  const auto data = everywhere().get(call, shown, filter);
   if (data.ok()) {
     const bool is_of_system = !data->elements().empty() && !data->elements()[0]["member"].is_null();
     return print(*data, is_of_system ? with_member.c_str() : columns_text);
   }
   if (!member_.empty() || data.error().reason() != Reason::cluster_unreachable)
     return failed(data.error());
-  auto all = get("AllClusters/" + call, shown);
+  auto all = get("AllClusters/" + call, shown, filter);
   if (!all.ok()) return failed(data.error());
   api::Value::Array rows;
   std::vector<std::string> missing;

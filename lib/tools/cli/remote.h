@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "api/calls/list_filter.h"
 #include "api/client.h"
 #include "api/fields.h"
 #include "tools/cli/columns.h"
@@ -79,7 +80,7 @@ class Remote {
   // As list(), of all members, with the column IN in a system. If members are unreachable, it
   // prints the rows of the others and returns exit_unreachable.
   int list_everywhere(const std::string& call, const char* columns,
-                      const char* more_in_system = "");
+                      const char* more_in_system = "", const api::ListFilter& filter = {});
   // Of a list, only the object of that name (all when it is empty); Code::not_found.
   int list_named(const std::string& call, const char* columns, const std::string& name);
   // The list that is a member of the answer.
@@ -113,7 +114,8 @@ class Remote {
   // The "data" of the answer as it is, such as for --json.
   Result<api::Value> send(const AnyCall& call);
   // `members`: as of api::Client::get.
-  Result<api::Value> get(const std::string& call, const std::vector<std::string>& members = {});
+  Result<api::Value> get(const std::string& call, const std::vector<std::string>& members = {},
+                         const api::ListFilter& filter = {});
   // What `describe` shows, if it is as `json` asks for; else Code::exists.
   Result<api::Value> same_as(const std::string& describe, const std::string& json,
                              const Error& exists);
