@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/map/tenant_sums.h"
 #include "consensus/state/disk_index.h"
 
 namespace sp::state {
@@ -59,6 +60,19 @@ std::vector<const map::DiskSet*> Draft::sets_on(const std::set<DiskId>& disks) c
   for (const SetId id : ids)
     if (const map::DiskSet* const row = find<map::DiskSet>(id)) add_if_on_disks(*row);
   return rows;
+}
+
+map::TenantUsage Draft::usage_of(const std::string& tenant) const {
+  if (tenants_ == nullptr) return map::usage_of_tenant(map_, tenant);
+  std::set<VolumeId> changed;
+  const auto add = [&changed](const auto& rows) {
+    for (const auto& [id, old] : rows) changed.insert(id);
+  };
+  add(before<map::Volume>());
+  add(before<map::Lineage>());
+  add(before<map::Trashed>());
+  add(before<map::Cut>());
+  return tenants_->of(map_, tenant, changed);
 }
 
 }  // namespace sp::state

@@ -11,7 +11,12 @@
 
 #include "cluster/map/field_codec.h"
 #include "cluster/map/rows.h"
+#include "cluster/map/tenant_rules.h"
 #include "consensus/state/rows_before.h"
+
+namespace sp::map {
+class TenantSums;
+}
 
 namespace sp::state {
 
@@ -24,8 +29,8 @@ class Draft {
 
   // The indexes are of the map before the command. Where one is null, the table is searched.
   Draft(map::Map& map, const VolumeNames& names, const Attached* attached = nullptr,
-        const DiskIndex* disks = nullptr)
-      : map_(map), names_(names), attached_(attached), disks_(disks) {}
+        const DiskIndex* disks = nullptr, const map::TenantSums* tenants = nullptr)
+      : map_(map), names_(names), attached_(attached), disks_(disks), tenants_(tenants) {}
 
   const map::Map& map() const { return map_; }
   // The volume of this name before the command, or 0. (Map::find_volume looks through all of them.)
@@ -40,6 +45,7 @@ class Draft {
   std::set<DiskId> disks_of(ServiceId server) const;
   // The disk sets that mention one of these disks at this moment, by id.
   std::vector<const map::DiskSet*> sets_on(const std::set<DiskId>& disks) const;
+  map::TenantUsage usage_of(const std::string& tenant) const;  // at this moment
 
   template <class Row>
   const Row* find(const typename map::Rows<Row>::Key& key) const {
@@ -119,6 +125,7 @@ class Draft {
   const VolumeNames& names_;
   const Attached* attached_;
   const DiskIndex* disks_;
+  const map::TenantSums* tenants_;
   std::optional<map::Cluster> cluster_;
   RowsBefore before_;
 };

@@ -6,6 +6,7 @@
 
 #include "cluster/map/field_codec.h"
 #include "cluster/map/rows.h"
+#include "cluster/map/tenant_sums.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/database.h"
 #include "consensus/state/disk_index.h"
@@ -42,13 +43,14 @@ class SqliteState final : public State {
   Applied apply(uint64_t index, const map::Command& command) override {
     SP_ASSERT_OP(index, >, map_.index);
     Applied applied;
-    Draft draft(map_, volume_names_, &attached_, &disks_);
+    Draft draft(map_, volume_names_, &attached_, &disks_, &tenants_);
     applied.status = state::apply(draft, command);
     if (applied.status.ok()) {
       uint64_t hash_change = 0;
       applied.changes = draft.changes(hash_change);
       content_hash_ += hash_change;
       disks_.follow(draft.rows_before(), map_);
+      tenants_.follow(map_, applied.changes);
       if (slicer_) slicer_->changed(std::move(draft).take_rows_before());
     } else {
       if (!SP_PLANTED_BUG(state_keeps_refused_changes)) draft.roll_back();
@@ -97,6 +99,7 @@ class SqliteState final : public State {
     map_ = std::move(*map);
     list_attachments();
     disks_ = DiskIndex(map_);
+    tenants_ = map::TenantSums(map_);
     content_hash_ = content_hash;
     secrets_hash_ = hash_of_secrets(map_);
     unwritten_.clear();
@@ -185,6 +188,7 @@ class SqliteState final : public State {
   std::map<VolumeId, std::string> name_of_;
   Draft::Attached attached_;
   DiskIndex disks_{map_};
+  map::TenantSums tenants_{map_};
   std::optional<SnapshotSlicer> slicer_;
   std::map<std::pair<map::Table, std::vector<std::byte>>, map::Change> unwritten_;
   bool all_unwritten_ = false;  // a snapshot replaced the state, or more is missing than is noted

@@ -10,12 +10,12 @@ namespace {
 
 using namespace sp::map;
 
-Status check_growth(const Map& map, const Tenant& tenant, const TenantUsage& added) {
+Status check_growth(const Draft& draft, const Tenant& tenant, const TenantUsage& added) {
   const bool checks_bytes = added.bytes > 0 && tenant.bytes_max != no_quota;
   const bool checks_volumes = added.volumes > 0 && tenant.volumes_max != no_quota;
   const bool checks_snapshots = added.snapshots > 0 && tenant.snapshots_max != no_quota;
   if (!checks_bytes && !checks_volumes && !checks_snapshots) return {};
-  const TenantUsage usage = usage_of_tenant(map, tenant.name);
+  const TenantUsage usage = draft.usage_of(tenant.name);
   const auto exceeded = [&](const auto& would_have, std::string_view what, const auto& quota) {
     return Error(Code::no_space, fmt::format("tenant '{}' would have {} {}, and its quota is {}; "
                                              "delete some, or have the quota raised",
@@ -57,7 +57,7 @@ Status check_tenant_quotas(const Draft& draft, const Command& command) {
   for (const auto& [name, growth] : added) {
     const Tenant* const tenant = draft.find<Tenant>(name);
     if (tenant == nullptr) return no_tenant(name);
-    SP_CHECK(check_growth(map, *tenant, growth));
+    SP_CHECK(check_growth(draft, *tenant, growth));
   }
   return {};
 }
