@@ -48,7 +48,9 @@ Task<Result<Names>> list_clusters(ObjectStore& store) {
 // A store that was unmounted seems to have lost each object. So a bad result counts only if it
 // comes twice, and the store is there after each.
 Task<Result<std::string>> get_checked(ObjectStore& store, std::string path, uint64_t size_bytes,
-                                      std::function<bool(std::string_view)> is_intact) {
+                                      std::function<bool(std::string_view)> is_intact,
+                                      std::string early) {
+  if (!early.empty() && is_intact(early)) co_return std::move(early);
   const size_t name_at = path.rfind('/') + 1;
   std::string fault;
   for (int attempt = 0; attempt < 2; ++attempt) {
@@ -68,6 +70,19 @@ Task<Result<std::string>> get_checked(ObjectStore& store, std::string path, uint
 
 std::string Index::folder_of(Copy copy) const {
   return copy == Copy::file ? points_folder(cluster_) : spares_folder(cluster_);
+}
+
+void Index::expect(ReadAhead& ahead, const std::string& id, Copy copy) const {
+  const auto at = entries_.find(id);
+  if (at == entries_.end()) return;
+  if (const auto size = copy == Copy::file ? at->second.file_bytes : at->second.spare_bytes)
+    ahead.expect(folder_of(copy) + at->second.name.to_text(), *size);
+}
+
+Task<std::string> Index::get_early(ReadAhead& ahead, const std::string& id, Copy copy) const {
+  const auto at = entries_.find(id);
+  if (at == entries_.end()) return std::string();
+  return ahead.get(folder_of(copy) + at->second.name.to_text());
 }
 
 void Index::take_listing(const Objects& objects, Copy copy) {
@@ -136,20 +151,21 @@ const NoteName* Index::ending(const std::string& full_id, uint64_t serial) const
   return note != nullptr && note->serial > serial ? note : nullptr;
 }
 
-Task<Result<std::string>> Index::get_copy(IndexEntry entry, Copy copy) {
+Task<Result<std::string>> Index::get_copy(IndexEntry entry, Copy copy, std::string early) {
   const uint64_t size = std::max(entry.file_bytes, entry.spare_bytes).value_or(0);
   return get_checked(
       *store_, folder_of(copy) + entry.name.to_text(),
       std::min<uint64_t>(size, point_file_bytes_max),
-      [id = entry.name.id](std::string_view text) { return short_hash(text) == id; });
+      [id = entry.name.id](std::string_view text) { return short_hash(text) == id; },
+      std::move(early));
 }
 
-Task<Result<PointFile>> Index::get_point(std::string id) {
+Task<Result<PointFile>> Index::get_point(std::string id, std::string early) {
   if (!entries_.contains(id))
     co_return Error(Code::damaged,
                     fmt::format("{}*_{}.json is missing", points_folder(cluster_), id));
   const IndexEntry entry = entries_.at(id);
-  SP_AWAIT_VALUE(auto text, get_copy(entry, Copy::file));
+  SP_AWAIT_VALUE(auto text, get_copy(entry, Copy::file, std::move(early)));
   if (!text.ok() && is_of_one_object(text.error())) {
     SP_AWAIT_VALUE(auto spare, get_copy(entry, Copy::spare));
     if (spare.ok() || spare.error().code() != Code::damaged) text = std::move(spare);

@@ -5,7 +5,7 @@
 // an interrupted upload. Thread rule: one reactor. The Index outlives its tasks.
 #pragma once
 #include "backup/stores/format.h"
-#include "backup/stores/object_store.h"
+#include "backup/stores/read_ahead.h"
 
 namespace sp::stores {
 
@@ -15,9 +15,11 @@ Task<Status> check_marker(ObjectStore& store);
 Task<Result<Names>> list_clusters(ObjectStore& store);
 
 // One object that should have this size. Code::damaged, which names it, if it is missing or cut, or
-// if `is_intact` refuses it.
+// if `is_intact` refuses it. `early`: what ReadAhead has of it; the store is not asked if that is
+// intact.
 Task<Result<std::string>> get_checked(ObjectStore& store, std::string path, uint64_t size_bytes,
-                                      std::function<bool(std::string_view)> is_intact);
+                                      std::function<bool(std::string_view)> is_intact,
+                                      std::string early = {});
 
 struct IndexEntry {
   PointName name;
@@ -41,9 +43,13 @@ class Index {
   // The last note `ended` or `gone` of a chain, if it is newer than `serial`; else null.
   const NoteName* ending(const std::string& full_id, uint64_t serial) const;
   std::string folder_of(Copy copy) const;
+  // Both do nothing for a copy that is not listed.
+  void expect(ReadAhead& ahead, const std::string& id, Copy copy) const;
+  Task<std::string> get_early(ReadAhead& ahead, const std::string& id, Copy copy) const;
 
-  Task<Result<std::string>> get_copy(IndexEntry entry, Copy copy);
-  Task<Result<PointFile>> get_point(std::string id);       // from either copy; Code::damaged
+  Task<Result<std::string>> get_copy(IndexEntry entry, Copy copy, std::string early = {});
+  // From either copy; Code::damaged.
+  Task<Result<PointFile>> get_point(std::string id, std::string early = {});
   Task<Status> restore_copy(IndexEntry entry, Copy copy);  // from the other one
   // Sets the id. With the serial 0, the point becomes the newest one.
   Task<Status> add_point(PointName name, PointFile file);

@@ -29,6 +29,15 @@ inline bool is_of_one_object(const Error& error) {
   return error.code() == Code::damaged || is_withheld(error);
 }
 
+// By folder, and then by name.
+inline bool comes_first_in_get(std::string_view path, std::string_view other) {
+  const auto order = [](std::string_view one) {
+    const size_t slash = one.rfind('/');
+    return std::pair(one.substr(0, slash == std::string_view::npos ? 0 : slash), one);
+  };
+  return order(path) < order(other);
+}
+
 // A folder is "" or ends with '/'. Each failure has Code::unreachable, except Code::damaged for
 // an object that cannot be decrypted, or that its disk cannot read.
 class ObjectStore {
@@ -37,7 +46,8 @@ class ObjectStore {
   virtual ~ObjectStore() = default;
 
   virtual Task<Status> put(std::string path, std::string content) = 0;
-  // The contents of these objects, joined in any order, and cut off after `bytes_max`.
+  // The contents of these objects, joined, and cut off after `bytes_max`. The order is that of
+  // comes_first_in_get(), but only speed may depend on it. A name may have folders.
   virtual Task<Result<std::string>> get(std::string folder, Names names, size_t bytes_max) = 0;
   // Yields fewer bytes if the object ends before.
   virtual Task<Result<std::string>> get_range(std::string path, uint64_t offset, size_t size) = 0;

@@ -24,6 +24,10 @@ struct ReplayStep {
   const PartName& part() const { return snapshot->parts[index]; }
 };
 
+std::string path_of_part(const Index& index, const std::string& identity, const PartName& part) {
+  return data_folder(index.cluster(), identity) + part.to_text();
+}
+
 std::vector<ReplayStep> steps_of(const Chain& chain, const ReplayStart& start) {
   std::vector<ReplayStep> steps;
   uint64_t limit = UINT64_MAX;
@@ -44,8 +48,8 @@ Task<Status> replay_part(io::Reactor& reactor, Index& index, ReplayStep step, st
   for (uint64_t bytes = 0;;) {
     auto next = reader.next();
     if (!next.ok())
-      co_return std::move(next).error().with(data_folder(index.cluster(), step.snapshot->identity) +
-                                             step.part().to_text());
+      co_return std::move(next).error().with(
+          path_of_part(index, step.snapshot->identity, step.part()));
     std::optional<Record>& record = *next;
     if (!record || record->offset >= step.limit) break;
     record->size = std::min(record->size, step.limit - record->offset);
@@ -97,12 +101,18 @@ Task<Status> salvage_part(io::Reactor& reactor, Index& index, Chain& chain, Repl
 
 }  // namespace
 
-Task<Result<std::string>> get_part(Index& index, std::string identity, PartName part) {
-  return get_checked(index.store(), data_folder(index.cluster(), identity) + part.to_text(),
-                     part.size_bytes, [part](std::string_view content) {
-                       return content.size() == part.size_bytes &&
-                              crc64(as_bytes(content)) == part.crc;
-                     });
+Task<Result<std::string>> get_part(Index& index, std::string identity, PartName part,
+                                   std::string early) {
+  const auto is_intact = [part](std::string_view content) {
+    return content.size() == part.size_bytes && crc64(as_bytes(content)) == part.crc;
+  };
+  return get_checked(index.store(), path_of_part(index, identity, part), part.size_bytes, is_intact,
+                     std::move(early));
+}
+
+void expect_parts(ReadAhead& ahead, const Index& index, const StoredSnapshot& snapshot) {
+  for (const PartName& part : snapshot.parts)
+    ahead.expect(path_of_part(index, snapshot.identity, part), part.size_bytes);
 }
 
 Task<Result<std::vector<Chain>>> get_chains(Index& index, std::string id) {
@@ -110,8 +120,12 @@ Task<Result<std::vector<Chain>>> get_chains(Index& index, std::string id) {
   std::vector<Chain> chains;
   chains.reserve(last.snapshots.size());
   for (const StoredSnapshot& snapshot : last.snapshots) chains.emplace_back(1, snapshot);
-  for (auto earlier = last.chain.rbegin(); earlier != last.chain.rend(); ++earlier) {
-    SP_AWAIT(const PointFile file, index.get_point(*earlier));
+  const Names earlier(last.chain.rbegin(), last.chain.rend());
+  ReadAhead ahead(index.store());
+  for (const std::string& one : earlier) index.expect(ahead, one, Index::Copy::file);
+  for (const std::string& one : earlier) {
+    SP_AWAIT_VALUE(std::string early, index.get_early(ahead, one, Index::Copy::file));
+    SP_AWAIT(const PointFile file, index.get_point(one, std::move(early)));
     for (Chain& chain : chains)
       if (const StoredSnapshot* const base = file.find(chain.back().base)) chain.push_back(*base);
   }
@@ -125,15 +139,23 @@ Task<Result<std::vector<Chain>>> get_chains(Index& index, std::string id) {
 }
 
 Task<Status> replay(io::Reactor& reactor, Index& index, Chain chain, ReplayStart start,
-                    ReplayTarget& target, Progress progress) {
+                    ReplayTarget& target, Progress progress, ReadAhead* shared) {
   const std::vector<ReplayStep> steps = steps_of(chain, start);
+  ReadAhead own(index.store());
+  ReadAhead& ahead = shared != nullptr ? *shared : own;
+  for (const ReplayStep& step : steps)
+    own.expect(path_of_part(index, step.snapshot->identity, step.part()), step.part().size_bytes);
   uint64_t done = 0, total = 0;
   for (const ReplayStep& step : steps) total += step.part().size_bytes;
   std::deque<Task<Result<std::string>>> gets;
   size_t asked = 0;
   for (const ReplayStep& step : steps) {
-    for (; asked < steps.size() && gets.size() <= gets_ahead; ++asked)
-      gets.push_back(get_part(index, steps[asked].snapshot->identity, steps[asked].part()));
+    for (; asked < steps.size() && gets.size() <= gets_ahead; ++asked) {
+      const std::string& identity = steps[asked].snapshot->identity;
+      const PartName& part = steps[asked].part();
+      SP_AWAIT_VALUE(std::string early, ahead.get(path_of_part(index, identity, part)));
+      gets.push_back(get_part(index, identity, part, std::move(early)));
+    }
     if (progress) progress(chain.back().name, done, total);
     SP_AWAIT_VALUE(auto content, std::move(gets.front()));
     gets.pop_front();

@@ -9,7 +9,9 @@ namespace sp::stores {
 // What is being worked on, and how many of its bytes are done.
 using Progress = std::function<void(const std::string& what, uint64_t done, uint64_t total)>;
 
-Task<Result<std::string>> get_part(Index& index, std::string identity, PartName part);
+Task<Result<std::string>> get_part(Index& index, std::string identity, PartName part,
+                                   std::string early = {});
+void expect_parts(ReadAhead& ahead, const Index& index, const StoredSnapshot& snapshot);
 
 // One for each volume. Code::damaged names the point file that is missing.
 Task<Result<std::vector<Chain>>> get_chains(Index& index, std::string id);
@@ -35,7 +37,8 @@ struct ReplayStart {
   uint64_t offset = 0;  // 0, or as given to reached()
 };
 // The target has the size of the last snapshot, and holds what lies before `start`.
+// `shared`: one that expects the parts of several replays.
 Task<Status> replay(io::Reactor& reactor, Index& index, Chain chain, ReplayStart start,
-                    ReplayTarget& target, Progress progress);
+                    ReplayTarget& target, Progress progress, ReadAhead* shared = nullptr);
 
 }  // namespace sp::stores

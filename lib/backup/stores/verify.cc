@@ -6,6 +6,7 @@
 
 #include "backup/sites/link.h"
 #include "backup/stores/damage_record.h"
+#include "platform/io/waits.h"
 
 namespace sp::stores {
 
@@ -28,9 +29,35 @@ struct Checked {
   std::optional<Index::Copy> bad_copy{};
 };
 
-Task<Status> check_copy(Checked& checked, Index::Copy copy) {
+// The small objects of the points that are to be checked, in their order.
+struct Upcoming {
+  explicit Upcoming(ObjectStore& store) : files(store), parts(store) {}
+  ReadAhead files, parts;
+};
+
+// The catalogue has no names of parts, so this reads the files of the points once more.
+Task<> expect_points(Upcoming& upcoming, ObjectStore& store,
+                     std::vector<const StoredPoint*> points) {
+  ReadAhead files(store);
+  for (const StoredPoint* const point : points) {
+    point->index->expect(files, point->name.id, Index::Copy::file);
+    point->index->expect(upcoming.files, point->name.id, Index::Copy::file);
+    point->index->expect(upcoming.files, point->name.id, Index::Copy::spare);
+  }
+  for (const StoredPoint* const point : points) {
+    SP_AWAIT_VALUE(const std::string text,
+                   point->index->get_early(files, point->name.id, Index::Copy::file));
+    const auto file = decode_point_file(text);
+    if (!file.ok()) continue;
+    for (const StoredSnapshot& snapshot : file->snapshots)
+      expect_parts(upcoming.parts, *point->index, snapshot);
+  }
+}
+
+Task<Status> check_copy(Checked& checked, Index::Copy copy, std::string early) {
+  Index& index = *checked.index;
   SP_AWAIT_VALUE(const auto text,
-                 checked.index->get_copy(checked.index->entries().at(checked.name.id), copy));
+                 index.get_copy(index.entries().at(checked.name.id), copy, std::move(early)));
   if (text.ok() || is_withheld(text.error())) co_return {};  // the other copy may serve
   if (text.error().code() != Code::damaged) co_return text.error();
   checked.verdict.state = State::degraded;
@@ -41,15 +68,19 @@ Task<Status> check_copy(Checked& checked, Index::Copy copy) {
 
 // `damaged`: the slots of the earlier points that are, by their ids.
 Task<Status> check_point(io::Reactor& reactor, Checked& checked, sites::Pairs& damaged,
-                         Progress progress) {
+                         Upcoming& upcoming, Progress progress) {
   Index& index = *checked.index;
-  SP_AWAIT_CHECK(check_copy(checked, Index::Copy::file));
-  SP_AWAIT_CHECK(check_copy(checked, Index::Copy::spare));
-  SP_AWAIT(const PointFile file, index.get_point(checked.name.id));
+  const std::string& own = checked.name.id;
+  SP_AWAIT_VALUE(const std::string early, index.get_early(upcoming.files, own, Index::Copy::file));
+  SP_AWAIT_VALUE(const std::string spare, index.get_early(upcoming.files, own, Index::Copy::spare));
+  SP_AWAIT_CHECK(check_copy(checked, Index::Copy::file, early));
+  SP_AWAIT_CHECK(check_copy(checked, Index::Copy::spare, spare));
+  SP_AWAIT(const PointFile file, index.get_point(own, early));
   FaultCollector found;
   Status withheld;
   for (const StoredSnapshot& snapshot : file.snapshots) {
-    SP_AWAIT_VALUE(const Status read, replay(reactor, index, {snapshot}, {}, found, progress));
+    SP_AWAIT_VALUE(const Status read,
+                   replay(reactor, index, {snapshot}, {}, found, progress, &upcoming.parts));
     if (read.ok()) continue;
     if (!is_of_one_object(read.error())) co_return read;
     if (is_withheld(read.error()))
@@ -124,17 +155,21 @@ Task<Result<Verdicts>> check_all(io::Reactor& reactor, Catalogue& catalogue, std
   }
   auto points = catalogue.find(entity, "");
   if (!points.ok() && verdicts.empty()) co_return points.error();
-  if (!points.ok()) co_return verdicts;
+  if (!points.ok() || points->empty()) co_return verdicts;
   sort_newest_chain_first(*points);
+  ObjectStore& store = points->front()->index->store();
+  Upcoming upcoming(store);
+  SP_AWAIT_DONE(expect_points(upcoming, store, *points));
   for (const StoredPoint* const point : *points) {
     Checked checked{point->index,
                     point->name,
                     {point->index->cluster(), point->entity(), point->slot(), point->stored_bytes}};
-    SP_AWAIT_VALUE(const Status read, check_point(reactor, checked, damaged, progress));
+    SP_AWAIT_VALUE(const Status read, check_point(reactor, checked, damaged, upcoming, progress));
     if (!read.ok() && !is_withheld(read.error())) co_return read.error();
     if (!read.ok()) withheld[point->name.id] = point->slot();
     if (!note_unreadable(checked, *point, read, withheld)) SP_AWAIT_CHECK(done(checked));
     verdicts.push_back(checked.verdict);
+    SP_AWAIT_DONE(io::next_turn(reactor));  // hundreds of points may need no request
   }
   co_return verdicts;
 }

@@ -34,8 +34,10 @@ Task<Result<std::string>> MemoryStore::get(std::string folder, stores::Names nam
                                            size_t bytes_max) {
   SP_AWAIT_CHECK(step());
   std::string all;
-  for (auto name = names.rbegin(); name != names.rend(); ++name) {
-    SP_CO_TRY(const std::string content, content_of(folder + *name));
+  std::ranges::sort(names, stores::comes_first_in_get);
+  if (faults.joins_backwards) std::ranges::reverse(names);
+  for (const std::string& name : names) {
+    SP_CO_TRY(const std::string content, content_of(folder + name));
     all += content;
   }
   downloaded_bytes += std::min(all.size(), bytes_max);

@@ -17,7 +17,7 @@ class MemoryStore final : public stores::ObjectStore {
   struct Faults {
     uint32_t failing_percent = 0;
     bool is_full = false, refuses_deletions = false;
-    bool lists_no_points = false;
+    bool lists_no_points = false, joins_backwards = false;
   };
   explicit MemoryStore(Calendar& calendar) : calendar_(calendar) {}
 

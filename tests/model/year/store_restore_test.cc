@@ -43,6 +43,39 @@ TEST_CASE("each point of a chain of 30 increments gives its content, and reports
     CHECK_EQ(trouble(check_opened(shop, catalogue.points()[index], listed[index])), "");
 }
 
+TEST_CASE("a fetch and a verification make as many requests for 20 increments as for 4") {
+  const auto requests = [](int increments) {
+    Shop shop("every = 0\nfull-every = 90d\n");
+    for (uint32_t block = 1; block < 600; ++block) shop.change(block);
+    shop.add_chain(increments + 1);
+    MemoryStore& store = shop.backups.store;
+    const ListedPoint last = shop.backups.listed().back();
+    REQUIRE_FALSE(last.is_full);
+    const uint64_t before = store.steps;
+    CHECK((shop.backups.fetch(shop.berlin, last.id, true).value() == last.contents));
+    CHECK_EQ(shop.backups.verify(shop.berlin).value().size(), increments + 1);
+    const uint64_t count = store.steps - before;
+    store.faults.joins_backwards = true;
+    CHECK_EQ(trouble(shop.backups.check_restores()), "");
+    return count;
+  };
+  CHECK_EQ(requests(20), requests(4));
+}
+
+TEST_CASE("a verification finds two small objects that have exchanged their contents") {
+  Shop shop;
+  shop.add_chain(3);
+  const std::vector<std::string> paths = parts_in(shop.backups.store);
+  auto& objects = shop.backups.store.objects;
+  std::swap(objects[paths.front()].content, objects[paths.back()].content);
+  const stores::Verdicts verdicts = shop.backups.verify(shop.berlin).value();
+  std::string faults;
+  for (const stores::Verdict& verdict : verdicts)
+    for (const std::string& fault : verdict.faults) faults += fault;
+  CHECK_NE(faults.find(paths.front()), std::string::npos);
+  CHECK_NE(faults.find(paths.back()), std::string::npos);
+}
+
 TEST_CASE("a changed byte of a part costs at most the blocks of that part, and none in its index") {
   Shop shop;
   shop.add_chain(2);
