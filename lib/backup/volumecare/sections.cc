@@ -49,6 +49,21 @@ std::string_view without_comment(std::string_view line) {
                                           line.find("\t#", from)})));
 }
 
+// Editors and web pages put such characters in the place of blanks. Empty: the line has none.
+std::string unseen_character_in(std::string_view line) {
+  static constexpr std::pair<std::string_view, const char*> unseen[] = {
+      {"\u00a0", "a no-break space (U+00A0)"},   {"\u00ad", "a soft hyphen (U+00AD)"},
+      {"\u2002", "an en space (U+2002)"},        {"\u2003", "an em space (U+2003)"},
+      {"\u2007", "a figure space (U+2007)"},     {"\u2009", "a thin space (U+2009)"},
+      {"\u200b", "a zero-width space (U+200B)"}, {"\u202f", "a narrow no-break space (U+202F)"},
+      {"\u2060", "a word joiner (U+2060)"},      {"\u3000", "an ideographic space (U+3000)"},
+      {"\ufeff", "a byte order mark (U+FEFF)"}};
+  for (const auto& [bytes, name] : unseen)
+    if (line.find(bytes) != std::string_view::npos)
+      return fmt::format("the line has {}: delete it, or type a plain space", name);
+  return "";
+}
+
 class SectionParser {
  public:
   explicit SectionParser(Faults& faults) : faults_(faults) {}
@@ -57,6 +72,8 @@ class SectionParser {
     ++line_;
     line = without_comment(line);
     if (line.empty()) return;
+    if (std::string unseen = unseen_character_in(line); !unseen.empty())
+      faults_.suspect(line_, std::move(unseen));
     if (std::any_of(line.begin(), line.end(), is_control))
       return faults_.add(line_, "the line has a control character: save the file as plain text");
     line.starts_with('[') ? open(line) : put(line);
@@ -113,6 +130,12 @@ class SectionParser {
 };
 
 }  // namespace
+
+void Faults::add(uint32_t line, std::string text) {
+  if (const auto cause = suspected_.find(line); cause != suspected_.end())
+    text += "; " + cause->second;
+  all_.push_back({line, std::move(text)});
+}
 
 std::vector<Faults::Fault> Faults::by_line() const {
   auto sorted = all_;

@@ -6,6 +6,7 @@
 // Pure; plain values.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -25,7 +26,9 @@ class Faults {
     uint32_t line = 0;  // from 1; 0: of the file as a whole
     std::string text;
   };
-  void add(uint32_t line, std::string text) { all_.push_back({line, std::move(text)}); }
+  void add(uint32_t line, std::string text);
+  // What may be the cause of any fault in this line. Each gets it appended.
+  void suspect(uint32_t line, std::string text) { suspected_[line] = std::move(text); }
   bool empty() const { return all_.empty(); }
   std::vector<Fault> by_line() const;
   // Code::invalid, with a line "FILE:LINE: text" for each.
@@ -33,6 +36,7 @@ class Faults {
 
  private:
   std::vector<Fault> all_;
+  std::map<uint32_t, std::string> suspected_;
 };
 
 struct Entry {

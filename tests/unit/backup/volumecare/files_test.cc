@@ -91,6 +91,13 @@ TEST_CASE("a machine whose volumes disagree is told of, and unfinished volumes a
   CHECK(*find_entity(estate, "b") == "cvm=1");
 }
 
+TEST_CASE("a refusal names a character of its line that cannot be seen") {
+  for (const std::string line : {"\u00a0every = 1h", "every =\u00a01h", "every = 1h\u00a0"})
+    CHECK_NE(faults_of("[policy:p]\nlast = 1\n" + line).find("a no-break space (U+00A0)"),
+             std::string::npos);
+  CHECK_EQ(faults_of("[policy:p]\nlast = 1\nevery = 1h ; each\u00a0hour"), "");
+}
+
 TEST_CASE("times are written in UTC") {
   CHECK(time_text(1709251199) == "2024-02-29T23:59:59Z");
   CHECK(minute_label(period_start(Period::week, 1709251199)) == "20240226T0000Z");
