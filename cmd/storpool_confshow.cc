@@ -21,7 +21,10 @@ int main(int argc, char** argv) {
     return ok_status();
   });
   options.run([&]() -> int {
-    const auto settings = compat::load_settings(compat::host_name());
+    std::vector<std::string> warnings;
+    const auto settings = compat::load_settings(compat::host_name(), &warnings);
+    for (const std::string& text : warnings)
+      std::fputs(("storpool_confshow: warning: " + text + "\n").c_str(), stderr);
     if (!settings.ok()) return cli::fail("storpool_confshow", settings.error());
     if (keys.empty())
       for (const auto& [key, value] : *settings) keys.push_back(key);

@@ -39,6 +39,11 @@ bool is_variable(std::string_view key) {
   });
 }
 
+bool is_quoted(std::string_view value) {
+  return value.size() >= 2 && (value.front() == '"' || value.front() == '\'') &&
+         value.find(value.front(), 1) == value.size() - 1;
+}
+
 std::string shell_word(const std::string& value) {
   std::string word = "'";
   for (const char c : value) word += c == '\'' ? "'\\''" : std::string(1, c);
@@ -63,7 +68,7 @@ std::set<std::string> host_names(const cli::Config& config, const cli::NodeConfi
 }  // namespace
 
 Status read_conf(std::string_view text, const std::string& file, const std::string& host,
-                 Settings& settings) {
+                 Settings& settings, std::vector<std::string>* warnings) {
   std::string section;
   Settings own;
   for (uint32_t number = 1; !text.empty(); ++number) {
@@ -86,8 +91,17 @@ Status read_conf(std::string_view text, const std::string& file, const std::stri
                    fmt::format("{}:{}: write [HOST] or KEY=VALUE, with a key of letters, digits "
                                "and '_'",
                                file, first));
-    if (section.empty() || section == host)
-      (section.empty() ? settings : own)[key] = without_blanks(line.substr(equal + 1));
+    if (!section.empty() && section != host) continue;
+    std::string_view value = without_blanks(line.substr(equal + 1));
+    if (is_quoted(value)) {
+      value = value.substr(1, value.size() - 2);
+      if (warnings != nullptr)
+        warnings->push_back(
+            fmt::format("{}:{}: remove the quotes around the value of {}: drivers "
+                        "that parse the file themselves keep them",
+                        file, first, key));
+    }
+    (section.empty() ? settings : own)[key] = value;
   }
   for (auto& [key, value] : own) settings[key] = std::move(value);
   return {};
@@ -108,6 +122,10 @@ Result<std::string> conf_of(const cli::Config& config, const std::string& token,
   if (token.ends_with('\\'))
     return Error(Code::invalid, fmt::format("the token in {} ends with a backslash, which joins "
                                             "lines in storpool.conf: choose another one",
+                                            config.token_file));
+  if (is_quoted(token))
+    return Error(Code::invalid, fmt::format("the token in {} is in quotes, which are no part of a "
+                                            "value in storpool.conf: choose another one",
                                             config.token_file));
   const bool floats = !config.floating_address.empty();
   std::string text = fmt::format(

@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "platform/base/result.h"
 #include "tools/cli/config.h"
@@ -18,8 +19,9 @@ inline constexpr std::string_view made_mark = "# Made by storpool_mkconf(8)";
 
 // Lays what one file says for `host` over `settings`. Keys are names that a shell takes, since
 // drivers give them to one. Code::invalid names `file` and the line, and quotes no value.
+// Quotes around a value are no part of it. `warnings` gets one for each such line; it may be null.
 Status read_conf(std::string_view text, const std::string& file, const std::string& host,
-                 Settings& settings);
+                 Settings& settings, std::vector<std::string>* warnings = nullptr);
 
 // One line KEY=VALUE each; `for_shell`: values are quoted so that `eval` takes them as text.
 std::string settings_text(const Settings& settings, bool for_shell);

@@ -61,7 +61,7 @@ std::string host_name() {
   return host;
 }
 
-Result<Settings> load_settings(const std::string& host) {
+Result<Settings> load_settings(const std::string& host, std::vector<std::string>* warnings) {
   Settings settings{{"SP_API_HTTP_HOST", "127.0.0.1"}, {"SP_API_HTTP_PORT", "81"}};
   bool found = false;
   for (const std::string& file : conf_files(conf_path())) {
@@ -71,7 +71,7 @@ Result<Settings> load_settings(const std::string& host) {
       return Error(Code::not_authorised, fmt::format("{}: add this user to the group {}",
                                                      text.error().message(), readers_group));
     if (!text.ok()) return text.error();
-    SP_CHECK(read_conf(*text, file, host, settings));
+    SP_CHECK(read_conf(*text, file, host, settings, warnings));
     found = true;
   }
   for (const char* key : {"SP_API_HTTP_HOST", "SP_API_HTTP_PORT", "SP_AUTH_TOKEN"}) {

@@ -40,6 +40,19 @@ TEST_CASE("a comment behind a value or a section is no part of it") {
   CHECK(compat::settings_text(settings_of(text, "one"), false) == "A=1\nB=2\nE=\nT=#a#b\n");
 }
 
+TEST_CASE("quotes around a value are no part of it, and the warning does not tell the value") {
+  compat::Settings settings;
+  std::vector<std::string> warnings;
+  const char* const text = "A=\"secret\"\nB='b c'\nC=\"c\nD=\"d\" \"e\"\n[other]\nE=\"e\"\n";
+  REQUIRE(compat::read_conf(text, "f", "h", settings, &warnings).ok());
+  CHECK(compat::settings_text(settings, false) == "A=secret\nB=b c\nC=\"c\nD=\"d\" \"e\"\n");
+  REQUIRE(warnings.size() == 2);
+  CHECK(warnings[0].starts_with("f:1: remove the quotes around the value of A"));
+  CHECK(warnings[0].find("secret") == std::string::npos);
+  CHECK_FALSE(compat::conf_of(four_nodes(), "'token'", "beta").ok());
+  CHECK(compat::conf_of(four_nodes(), "'token", "beta").ok());
+}
+
 TEST_CASE("nothing in storpool.conf becomes a command of the shell that reads it") {
   CHECK(compat::settings_text({{"A", "it's $(x)"}}, true) == "A='it'\\''s $(x)'\n");
   for (const char* wrong : {"A=1\n$(x)=secret", "A=1\nsecret", "A=1\n1A=secret", "A=1\n[secret"}) {
