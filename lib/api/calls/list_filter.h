@@ -1,5 +1,5 @@
-// ListFilter: which volumes or snapshots a list has. A row must fit all that is given. The service
-// finds the rows by indexes, so such a list costs what it has. Plain values.
+// ListFilter: which volumes or snapshots a list has. A row must fit all that is given. Plain
+// values.
 #pragma once
 #include "api/schema.h"
 
@@ -11,8 +11,10 @@ struct ListFilter {
   std::string template_name{};
   Schema::Tags tags{};  // an empty value: any
   std::string name{};   // or "~GLOBALID"
-  // A machine or a volume. All rows that VolumeCare needs to judge it (volumecare/ties.h).
+  // A machine or a volume: all rows that VolumeCare needs to judge it.
   std::string related_to{};
+  std::string taken_of{};  // a volume: its snapshots
+  std::string prefix{};    // of the name
 
   bool operator==(const ListFilter&) const = default;
   void fields(Schema& v) {
@@ -22,6 +24,16 @@ struct ListFilter {
     v("tags", tags, as::optional | as::tags);
     v("name", name, as::optional | as::local);
     v("relatedTo", related_to, as::optional | as::local);
+    v("takenOf", taken_of, as::optional | as::local);
+    v("prefix", prefix, as::optional);
+  }
+};
+
+// For the calls that accept any other member.
+struct LenientFilter : ListFilter {
+  void fields(Schema& v) {
+    ListFilter::fields(v);
+    v.allow_unknown();
   }
 };
 

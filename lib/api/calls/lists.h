@@ -65,6 +65,30 @@ struct SnapshotsList {
   }
 };
 
+struct VolumesGetStatus : LenientFilter {
+  static constexpr CallInfo call{"GET", "VolumesGetStatus",
+                                 "Report the state of all volumes and snapshots.",
+                                 needs(Role::viewer, Scope::tenants), lists_all_members};
+};
+
+struct VolumesGetStatusQuick : LenientFilter {
+  static constexpr CallInfo call{"GET", "VolumesGetStatusQuick",
+                                 "Like VolumesGetStatus, but without the stored sizes.",
+                                 needs(Role::viewer, Scope::tenants), lists_all_members};
+};
+
+struct VolumesSpace : LenientFilter {
+  static constexpr CallInfo call{"GET", "VolumesSpace",
+                                 "List the volumes with the space that they use.",
+                                 needs(Role::viewer, Scope::tenants), lists_all_members};
+};
+
+struct SnapshotsSpace : LenientFilter {
+  static constexpr CallInfo call{"GET", "SnapshotsSpace",
+                                 "List the snapshots with the space that they use.",
+                                 needs(Role::viewer, Scope::tenants), lists_all_members};
+};
+
 struct LocatedVolume {
   ListedVolume volume{};
   std::string cluster_id{};
@@ -105,7 +129,8 @@ struct SpAttachmentsList {
       "List the attachments with their state, device, generation, target service and export.",
       needs(Role::viewer, Scope::tenants_and_hosts), lists_all_members};
   using Answer = std::vector<ListedAttachment>;
-  void fields(Schema& v) { v.allow_unknown(); }
+  LenientFilter filter{};  // of their volumes and snapshots
+  void fields(Schema& v) { filter.fields(v); }
 };
 
 struct ListedMove {

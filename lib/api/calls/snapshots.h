@@ -80,10 +80,10 @@ struct VolumeListSnapshots {
                                  "List the snapshots that were taken of one volume.",
                                  needs(Role::viewer, Scope::tenants)};
   std::string volume{};
-  SnapshotsList list{};
+  std::vector<std::string> members{};  // of each row; empty: all
   void fields(Schema& v) {
     v.path(volume);
-    list.fields(v);
+    v("members", members, as::optional | as::texts(listed_members_max));
   }
 };
 

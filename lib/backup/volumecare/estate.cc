@@ -14,7 +14,6 @@ namespace sp::care {
 
 namespace {
 
-constexpr std::string_view name_middle = "@vc-";
 constexpr size_t stem_bytes_max = 100;  // leaves room for the slot, and for a site in front
 
 bool is_unfinished(const Row& volume) {
@@ -71,7 +70,7 @@ std::string half_way(const Entity& entity) {
 std::string snapshot_name(const Row& volume, const std::string& slot) {
   const bool fits = !volume.name.empty() && volume.name.size() <= stem_bytes_max &&
                     volume.name[0] != '#' && volume.name[0] != '~';
-  return fmt::format("{}{}{}", fits ? volume.name : volume.global_id, name_middle, slot);
+  return fmt::format("{}{}{}", fits ? volume.name : volume.global_id, point_name_middle, slot);
 }
 
 Tags snapshot_tags(const Entity& entity, const Row& volume, const std::string& slot,
@@ -272,7 +271,7 @@ Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snaps
   std::vector<Row> copies;
   for (const Row& snapshot : snapshots) {
     if (note_copy(estate, snapshot)) copies.push_back(snapshot);
-    if (snapshot.name.find(name_middle) != std::string::npos)
+    if (snapshot.name.find(point_name_middle) != std::string::npos)
       estate.point_names.insert(snapshot.name);
     else
       estate.other_names.emplace(snapshot.name, snapshot.tag(tag::saves));

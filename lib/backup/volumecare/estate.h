@@ -12,7 +12,8 @@
 
 namespace sp::care {
 
-constexpr size_t volumes_per_point_max = 256;  // of one group snapshot
+constexpr size_t volumes_per_point_max = 256;           // of one group snapshot
+constexpr std::string_view point_name_middle = "@vc-";  // of a snapshot: VOLUME@vc-SLOT
 
 // Of volumes while only some of an entity's are as they should be: it gets no point meanwhile.
 namespace tag {

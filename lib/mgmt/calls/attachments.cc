@@ -9,6 +9,7 @@
 #include "api/calls/lists.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
+#include "mgmt/calls/listed_rows.h"
 #include "mgmt/planning/scope.h"
 #include "mgmt/planning/target_views.h"
 #include "mgmt/planning/views.h"
@@ -137,16 +138,24 @@ Reply attachments_list(Context& context) {
 }
 
 // An export without owner is listed too, with client 0: who asks what is in use has to see it.
-Reply attachments_detailed(Context& context, SpAttachmentsList) {
+Reply attachments_detailed(Context& context, SpAttachmentsList request) {
   const map::Map& map = context.map();
+  const bool wants_all = request.filter == LenientFilter();
+  ListedRows chosen;
+  if (!wants_all) {
+    SP_TRY(chosen, listed_rows(context, Listed::both, request.filter));
+  }
+  const auto is_wanted = [&](VolumeId volume) {
+    return (wants_all || std::ranges::binary_search(chosen, volume, {}, &map::Volume::id)) &&
+           is_held_by(map, context.caller(), volume);
+  };
   Json json;
   json.begin_array();
   for (const auto& [key, row] : map.attachments)
-    if (is_held_by(map, context.caller(), row.volume) && row.device != map::mover_device)
-      put_detailed(json, map, row);
+    if (is_wanted(row.volume) && row.device != map::mover_device) put_detailed(json, map, row);
   const auto put_unserved = [&](VolumeId volume, bool read_only) {
-    if (map::owner_of(map, volume) == 0 && !map.remote_exports.contains(volume) &&
-        is_held_by(map, context.caller(), volume))
+    if (is_wanted(volume) && map::owner_of(map, volume) == 0 &&
+        !map.remote_exports.contains(volume))
       put_detailed(json, map,
                    {volume, 0, read_only ? map::Rights::read_only : map::Rights::read_write});
   };

@@ -10,6 +10,7 @@
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/tenant_rules.h"
 #include "mgmt/planning/machines.h"
+#include "mgmt/planning/volume_index.h"
 
 namespace sp::mgmt {
 
@@ -37,17 +38,20 @@ Status check_joins_no_stranger(Context& context, VolumeId volume, const std::str
   care::Row row = sites::row_of(map, map.volumes.at(volume));
   if (!map::is_in_trash(map, volume)) row.tags.erase(map::owner_tag);
   row.tenant = map::owner_named(map, tenant);
-  const MachineOfVolume machine = machine_of(map, *config, row);
+  const MachineOfVolume machine = machine_of(map, *config, row, &context.index());
   const std::string& label = machine.membership.identity.label;
   if (machine.others.empty() || care::is_unique_label(label)) return {};
 
   care::VolumeSet others;
   for (const VolumeId id : machine.others)
     others.add(care::mark_of_volume(sites::row_of(map, map.volumes.at(id))));
-  const care::Points points =
-      sites::points_in(map, [stem = care::entity_tag(label)](const map::Volume& snapshot) {
-        return tag_of(snapshot, care::tag::entity).starts_with(stem);
-      });
+  std::vector<care::Row> snapshots;
+  for (const map::Volume* const snapshot :
+       context.index().rows(map, VolumeIndex::key(VolumeIndex::By::label, label_stem(label))))
+    if (is_shown(map, snapshot->id) &&
+        tag_of(*snapshot, care::tag::entity).starts_with(care::entity_tag(label)))
+      snapshots.push_back(sites::row_of(map, *snapshot));
+  const care::Points points = care::points_of(std::move(snapshots));
   std::vector<const care::Point*> all;
   for (const auto& [id, series] : points)
     for (const care::Point& point : series) all.push_back(&point);
@@ -66,7 +70,8 @@ Status check_joins_no_stranger(Context& context, VolumeId volume, const std::str
   return {};
 }
 
-std::string owner_by_machine(const map::Map& map, VolumeId volume, const Schema::Tags& tags) {
+std::string owner_by_machine(const Context& context, VolumeId volume, const Schema::Tags& tags) {
+  const map::Map& map = context.map();
   if (map.tenants.empty() || tags.empty() || tags.contains(care::tag::id)) return "";
   const auto config = care_config_of(care_text_of(map));
   if (!config.ok()) return "";
@@ -74,18 +79,17 @@ std::string owner_by_machine(const map::Map& map, VolumeId volume, const Schema:
   if (!care::is_machine(wanted.label) || !care::is_given_once(wanted)) return "";
   const std::string key = wanted.label.substr(0, wanted.label.find('='));
   std::set<map::Owner> owners;
-  for (const auto& [id, row] : map.volumes) {
-    if (tag_of(row, key) == tags.at(key) && id != volume && !map::is_snapshot(map, id) &&
-        is_shown(map, id) && !map::is_work_volume(row) &&
-        identity_by_tags(*config, row.tags) == wanted)
-      owners.insert(care::owner_of(sites::row_of(map, row)));
-  }
+  for (const map::Volume* const row : volumes_tagged(map, &context.index(), key, tags.at(key)))
+    if (row->id != volume && !map::is_work_volume(*row) &&
+        identity_by_tags(*config, row->tags) == wanted)
+      owners.insert(care::owner_of(sites::row_of(map, *row)));
   if (owners.size() != 1 || owners.begin()->is_none()) return "";
   // A restore gives the disk to the tenant, which must not claim the number of a future machine.
   return can_choose_tags(map, owners.begin()->name) ? "" : map::owner_to_tag(*owners.begin());
 }
 
-void follow_owner_of_machine(const map::Map& map, map::UpdateVolume& update) {
+void follow_owner_of_machine(const Context& context, map::UpdateVolume& update) {
+  const map::Map& map = context.map();
   const map::Volume& volume = map.volumes.at(update.volume);
   // A restored volume has that tag for its own owner.
   if (update.tags.empty() || !volume.tenant.empty() || volume.tags.contains(care::tag::id)) return;
@@ -96,7 +100,7 @@ void follow_owner_of_machine(const map::Map& map, map::UpdateVolume& update) {
   if (after[map::owner_tag] != before || !config.ok() ||
       identity_by_tags(*config, after) == identity_by_tags(*config, volume.tags))
     return;
-  if (const std::string owner = owner_by_machine(map, volume.id, after); owner != before)
+  if (const std::string owner = owner_by_machine(context, volume.id, after); owner != before)
     update.tags[map::owner_tag] = owner;
 }
 
@@ -111,7 +115,8 @@ void note_missing_tenant(Context& context, const map::Volume& volume, VolumeId s
   if (map.tenants.empty() || volume.tags.empty()) return;
   const auto config = care_config_of(care_text_of(map));
   if (!config.ok()) return;
-  if (const MachineOfVolume machine = machine_of(map, *config, sites::row_of(map, volume));
+  if (const MachineOfVolume machine =
+          machine_of(map, *config, sites::row_of(map, volume), &context.index());
       machine.shares_label && machine.others.empty())
     context.note(fmt::format(
         "it is a new virtual machine {}, because another tenant or cloud has that number",

@@ -13,9 +13,9 @@ Status check_joins_no_stranger(Context& context, VolumeId volume, const std::str
 // A cloud whose token has no tenant adds disks to machines that were assigned to tenants. Such a
 // disk gets the owner of its machine as a tag, so that they stay one machine. Returns the value of
 // map::owner_tag for a volume without a tenant; empty: none. `volume` is 0 for a new one.
-std::string owner_by_machine(const map::Map& map, VolumeId volume, const Schema::Tags& tags);
+std::string owner_by_machine(const Context& context, VolumeId volume, const Schema::Tags& tags);
 // Adds that tag to an update that brings the volume into another machine.
-void follow_owner_of_machine(const map::Map& map, map::UpdateVolume& update);
+void follow_owner_of_machine(const Context& context, map::UpdateVolume& update);
 // For an administrator who has created this volume without the tenant that others suggest.
 void note_missing_tenant(Context& context, const map::Volume& volume, VolumeId snapshot);
 

@@ -45,7 +45,7 @@ Reply snapshot_rebase(Context& context, SnapshotRebase request) {
                                "snapshots below it, or none",
                                shown_name(map, *snapshot), parent));
   }
-  if (Parents(map, nullptr, id).of(id) == parent) return context.ok();
+  if (Parents(map, context.index()).of(id) == parent) return context.ok();
   return context.commit(
       map::UpdateVolume{.volume = id, .tags = {{rebase_tag(map, id), std::to_string(layer)}}});
 }

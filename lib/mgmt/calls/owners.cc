@@ -10,6 +10,7 @@
 #include "cluster/map/owner.h"
 #include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
+#include "mgmt/planning/volume_index.h"
 #include "mgmt/system/passing.h"
 #include "mgmt/system/peers.h"
 
@@ -58,17 +59,26 @@ Step::Reply answer_tenant(Core& core, ClusterId, TenantStep question) {
 }
 
 // The volume, its snapshots, and the recovery points of the volume whose place it has taken.
-std::vector<VolumeId> rows_that_change_owner(const map::Map& map, const map::Volume& volume) {
+std::vector<VolumeId> rows_that_change_owner(const Context& context, const map::Volume& volume) {
+  using By = VolumeIndex::By;
+  const map::Map& map = context.map();
   std::vector<VolumeId> rows{volume.id};
   const std::string_view earlier = tag_of(volume, care::tag::id);
   const std::string own_id = global_id(map, volume.id);
-  for (const auto& [id, lineage] : map.lineages) {
-    if (!lineage.frozen || !is_shown(map, id) || map.volumes.at(id).tenant != volume.tenant)
+  const VolumeIndex& index = context.index();
+  std::set<VolumeId> candidates;
+  for (const auto key : {VolumeIndex::key(By::source, std::to_string(volume.id)),
+                         VolumeIndex::key(By::snapshot_tag, care::tag::volume, earlier),
+                         VolumeIndex::key(By::snapshot_tag, care::tag::volume, own_id)})
+    candidates.insert(index.ids(key).begin(), index.ids(key).end());
+  for (const VolumeId id : candidates) {
+    if (!map::is_snapshot(map, id) || !is_shown(map, id) ||
+        map.volumes.at(id).tenant != volume.tenant)
       continue;
-    const map::Volume& snapshot = map.volumes.at(id);
-    const std::string_view key = tag_of(snapshot, care::tag::volume);
-    if (lineage.source == volume.id || (!earlier.empty() && key == earlier) ||
-        (key == own_id && snapshot.tags.contains(care::tag::copy)))
+    const map::Volume& row = map.volumes.at(id);
+    const std::string_view key = tag_of(row, care::tag::volume);
+    if (map.lineages.at(id).source == volume.id || (!earlier.empty() && key == earlier) ||
+        (key == own_id && row.tags.contains(care::tag::copy)))
       rows.push_back(id);
   }
   return rows;
@@ -134,10 +144,11 @@ Task<Status> check_unused_elsewhere(Context& context, std::string tenant) {
   co_return {};
 }
 
-Status check_access_ends(const map::Map& map, const map::Volume& volume, const std::string& tenant,
-                         Safeguards& safeguards) {
+Status check_access_ends(const Context& context, const map::Volume& volume,
+                         const std::string& tenant, Safeguards& safeguards) {
+  const map::Map& map = context.map();
   const auto next = map.tenants.find(tenant);
-  for (const VolumeId id : rows_that_change_owner(map, volume)) {
+  for (const VolumeId id : rows_that_change_owner(context, volume)) {
     std::string_view use = volume.tenant.empty() ? "" : any_use(map, id), user = volume.tenant;
     // A volume without a tenant may be given to one while it is in use, but not by another tenant.
     if (volume.tenant.empty() && next != map.tenants.end() && !any_use(map, id).empty()) {

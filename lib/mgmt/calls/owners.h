@@ -14,7 +14,7 @@ Task<Result<uint32_t>> choose_generation(Context& context, std::string tenant);
 Task<Status> check_unused_elsewhere(Context& context, std::string tenant);
 
 // It is a risk if a host of a former owner could still use the volume or one of its snapshots.
-Status check_access_ends(const map::Map& map, const map::Volume& volume, const std::string& tenant,
-                         Safeguards& safeguards);
+Status check_access_ends(const Context& context, const map::Volume& volume,
+                         const std::string& tenant, Safeguards& safeguards);
 
 }  // namespace sp::mgmt

@@ -13,6 +13,7 @@
 #include "backup/volumecare/store_config.h"
 #include "mgmt/calls/page.h"
 #include "mgmt/jobs/expiry.h"
+#include "mgmt/planning/related_rows.h"
 #include "mgmt/planning/views.h"
 
 namespace sp::mgmt {
@@ -24,6 +25,10 @@ namespace {
 constexpr char care_lock_bucket[] = "vc-lock", care_lock_key[] = "run", care_last_key[] = "last";
 constexpr char site_state_bucket[] = "site-state", plans_bucket[] = "dr";
 constexpr auto run_patience = std::chrono::seconds(20);  // more than a living run is silent
+
+constexpr size_t summary_rows_per_turn = 256;
+// A summary serves for one second for so many volumes and snapshots.
+constexpr size_t summary_rows_per_second = 2500, summary_age_s_max = 30;
 
 // What needs somebody first.
 constexpr std::string_view care_states[] = {"misconfigured", "unprotected", "late", "new", "ok",
@@ -51,27 +56,6 @@ Result<care::Config> stored_policies(const map::Map& map) {
   return text.empty() ? care::Config() : care::parse_config(text, "config");
 }
 
-// With the points of all entities: what stays of one depends on where its volumes have gone.
-care::Estate estate_in(const map::Map& map, care::Config config) {
-  const std::string entity_key = care::tag::entity;
-  std::vector<care::Row> volumes, snapshots;
-  for (const auto& [id, volume] : map.volumes) {
-    if (!is_shown(map, id)) continue;
-    const bool snapshot = map::is_snapshot(map, id);
-    if (snapshot && !volume.tags.contains(entity_key)) continue;
-    (snapshot ? snapshots : volumes).push_back(sites::row_of(map, volume));
-  }
-  care::Estate estate =
-      care::estate_of(std::move(config), std::move(volumes), std::move(snapshots));
-  for (const auto& [key, row] : map.attachments) estate.attached.insert(global_id(map, row.volume));
-  for (const auto& [name, text] : bucket_or_none(map, sites_bucket).pairs)
-    if (const auto site = parse_site(name, text, name); site.ok())
-      estate.delays_s[name] = site->min_delete_delay_s;
-  for (const auto& [name, text] : bucket_or_none(map, care::stores_bucket).pairs)
-    estate.delays_s.try_emplace(name, 0);
-  return estate;
-}
-
 care::Now care_time(Context& context) {
   const wire::ClusterTime time = context.member().time();
   return {context.time_ms() / 1000, time.now_ms / 1000, time.due_ms / 1000};
@@ -85,47 +69,115 @@ void put_standing(Json& json, const care::Estate& estate, const care::Standing& 
   json.key("newest").number(standing.newest == nullptr ? 0 : standing.newest->time_s);
 }
 
-void put_entities(Json& json, const care::Estate& estate, const care::Now& now,
-                  const Paging& paging) {
-  struct Listed {
-    ptrdiff_t rank;
-    std::string name;
-    const care::Standing* standing;
+// What SpCare tells of all entities.
+struct CareSummary {
+  struct Entity {
+    ptrdiff_t rank = 0;  // in care_states
+    std::string name, searched, json;
   };
-  const auto all = care::standings_of(estate, now, "", false);
-  std::map<std::string, uint64_t> counts;
-  std::vector<Listed> rows;
-  for (const auto& [entity, one] : all) {
-    ++counts[one.state];
+  struct Lag {
+    int64_t lag_s = 0, objective_s = 0;
+  };
+  std::vector<Entity> entities;  // in the order of the list
+  std::map<std::string, uint64_t> states;
+  std::map<std::string, std::vector<Lag>> lags;  // by site or store
+  std::map<std::string, uint64_t> received;      // series, likewise
+};
+
+// `known`: the entities that the summary has.
+void add_to_summary(CareSummary& summary, std::set<std::string>& known, const care::Estate& estate,
+                    const care::Now& now) {
+  for (const auto& [id, series] : estate.points)
+    if (!known.contains(id.entity)) ++summary.received[id.site];
+  for (auto& [site, lags] : summary.lags)
+    for (const care::SiteLag& lag : care::lags_at(estate, site, now.host_s))
+      if (!known.contains(lag.series->front().entity)) lags.push_back({lag.lag_s, lag.objective_s});
+  for (const auto& [entity, one] : care::standings_of(estate, now, "", false)) {
+    if (!known.insert(entity).second) continue;
+    ++summary.states[one.state];
     std::string name = care::shown_entity(estate, entity);
     std::string text = fmt::format("{} {} {}", name, one.policy, one.state);
     for (size_t i = 0; one.alive != nullptr && i < one.alive->volumes.size(); ++i)
       text += " " + one.alive->volumes[i].name;
-    if (paging.matches(std::move(text)))
-      rows.push_back({std::ranges::find(care_states, one.state) - std::begin(care_states),
-                      std::move(name), &one});
+    Json json;
+    put_standing(json.begin_object(), estate, one);
+    summary.entities.push_back({std::ranges::find(care_states, one.state) - std::begin(care_states),
+                                std::move(name), std::move(text), json.end_object().take()});
   }
-  std::ranges::sort(rows, [](const Listed& a, const Listed& b) {
+}
+
+// A few machines in each turn of the reactor, so that other calls do not wait.
+Task<CareSummary> summarize_care(Context& context, care::Config config) {
+  Core& core = context.core();
+  CareSummary summary;
+  for (const char* const bucket : {sites_bucket, care::stores_bucket})
+    for (const auto& [name, text] : bucket_or_none(core.map(), bucket).pairs) summary.lags[name];
+  std::set<VolumeId> open;
+  for (const auto by : {VolumeIndex::By::volume, VolumeIndex::By::snapshot})
+    for (const VolumeId id : core.index().ids(VolumeIndex::key(by))) open.insert(open.end(), id);
+  std::set<std::string> known;
+  while (!open.empty()) {
+    RelatedRows related(core.map(), core.index(), config);
+    const size_t rows_max = related.ids().size() + summary_rows_per_turn;
+    while (!open.empty() && related.ids().size() < rows_max)
+      related.add(open.extract(open.begin()).value());
+    for (const VolumeId id : related.ids()) open.erase(id);
+    add_to_summary(summary, known, related.estate(), care_time(context));
+    if (!open.empty()) SP_AWAIT_DONE(io::next_turn(core.host.reactor));
+  }
+  std::ranges::sort(summary.entities, [](const auto& a, const auto& b) {
     return a.rank != b.rank ? a.rank < b.rank : comes_before(a.name, b.name);
   });
+  co_return summary;
+}
+
+// All readers share a summary. The larger the cluster is, the longer it serves.
+struct SharedCareSummary {
+  explicit SharedCareSummary(Core& core) : lock(core.host.reactor) {}
+  io::TaskLock lock;
+  CareSummary summary;
+  io::Instant valid_until{INT64_MIN};
+  std::vector<uint64_t> versions;  // of the buckets with the policies, sites and stores
+};
+
+// The result is valid until the next wait.
+Task<const CareSummary*> shared_care_summary(Context& context, care::Config config) {
+  Core& core = context.core();
+  auto& shared = core.shared<SharedCareSummary>();
+  std::vector<uint64_t> versions;
+  for (const char* const bucket : {care::config_bucket, sites_bucket, care::stores_bucket})
+    versions.push_back(bucket_or_none(core.map(), bucket).version);
+  SP_AWAIT_VALUE(const io::TaskLock::Guard guard, shared.lock.acquire());
+  if (core.now() >= shared.valid_until || versions != shared.versions) {
+    SP_AWAIT_VALUE(shared.summary, summarize_care(context, std::move(config)));
+    const size_t age_s = core.map().volumes.size() / summary_rows_per_second;
+    shared.valid_until = core.now() + std::chrono::seconds(std::min(age_s, summary_age_s_max));
+    shared.versions = std::move(versions);
+  }
+  co_return &shared.summary;
+}
+
+void put_entities(Json& json, const CareSummary& summary, const Paging& paging) {
+  std::vector<const CareSummary::Entity*> rows;
+  for (const CareSummary::Entity& one : summary.entities)
+    if (paging.wants_all() || paging.matches(one.searched)) rows.push_back(&one);
   json.key("states").begin_object();
-  for (const auto& [state, count] : counts) json.put_number(state, count);
+  for (const auto& [state, count] : summary.states) json.put_number(state, count);
   const auto [first, end] = paging.range(rows.size());
   json.end_object().put_number("total", rows.size()).put_number("offset", first);
   json.key("rows").begin_array();
-  for (size_t i = first; i < end; ++i) {
-    put_standing(json.begin_object(), estate, *rows[i].standing);
-    json.end_object();
-  }
+  for (size_t i = first; i < end; ++i) json.raw(rows[i]->json);
   json.end_array();
 }
 
-void put_lag(Json& json, const care::Estate& estate, const std::string& site, int64_t now_s,
+void put_lag(Json& json, const CareSummary& summary, const std::string& site,
              const care::StoreConfig* store = nullptr) {
-  uint64_t sent = 0, late = 0, received = 0;
+  const auto lags = summary.lags.find(site);
+  if (lags == summary.lags.end()) return;  // it is newer than the summary
+  const uint64_t received = summary.received.contains(site) ? summary.received.at(site) : 0;
+  uint64_t sent = 0, late = 0;
   int64_t lag_s = 0;
-  for (const auto& [id, series] : estate.points) received += id.site == site;
-  for (const care::SiteLag& lag : care::lags_at(estate, site, now_s)) {
+  for (const CareSummary::Lag& lag : lags->second) {
     ++sent;
     late += lag.lag_s > (store == nullptr ? lag.objective_s : store->lag_max_s(lag.objective_s));
     lag_s = std::max(lag_s, lag.lag_s);
@@ -135,7 +187,7 @@ void put_lag(Json& json, const care::Estate& estate, const std::string& site, in
 }
 
 void put_store_state(Json& json, const map::Map& map, const std::string& name,
-                     const care::Estate* estate, int64_t now_s) {
+                     const CareSummary* summary) {
   const auto state_of = [&](const char* verb) {
     return care::parse_store_state(
         stored_text(map, care::store_state_bucket, care::store_state_key(name, verb)));
@@ -148,22 +200,22 @@ void put_store_state(Json& json, const map::Map& map, const std::string& name,
   json.put("error", error)
       .put_boolean("store", true)
       .put_number("damaged", state_of("damage").lines.size());
-  if (estate != nullptr && store.ok()) put_lag(json, *estate, name, now_s, &*store);
+  if (summary != nullptr && store.ok()) put_lag(json, *summary, name, &*store);
   json.end_object();
 }
 
-void put_site_states(Json& json, const map::Map& map, const care::Estate* estate, int64_t now_s) {
+void put_site_states(Json& json, const map::Map& map, const CareSummary* summary) {
   json.key("sites").begin_array();
   for (const auto& [name, text] : bucket_or_none(map, sites_bucket).pairs) {
     const auto site = parse_site(name, text, name);
     const Value state = stored_record(map, site_state_bucket, name);
     json.begin_object().put("name", name).key("heard").number(state["heard"].integer_or_zero());
     json.put("error", site.ok() ? state["error"].text_or_empty() : site.error().message());
-    if (estate != nullptr) put_lag(json, *estate, name, now_s);
+    if (summary != nullptr) put_lag(json, *summary, name);
     json.end_object();
   }
   for (const auto& [name, text] : bucket_or_none(map, care::stores_bucket).pairs)
-    put_store_state(json, map, name, estate, now_s);
+    put_store_state(json, map, name, summary);
   json.end_array();
 }
 
@@ -210,32 +262,34 @@ void put_kept(Json& json, const care::Estate& estate, const care::KeptPoint& kep
 
 Reply care_overview(Context& context, SpCare request) {
   const map::Map& map = context.map();
-  const care::Now now = care_time(context);
-  auto config = stored_policies(map);
-  std::optional<care::Estate> estate;
+  const auto config = stored_policies(map);
+  const CareSummary* summary = nullptr;
+  if (config.ok()) {
+    SP_AWAIT_VALUE(summary, shared_care_summary(context, *config));
+  }
   Json json;
-  json.begin_object().key("time").number(now.host_s);
+  json.begin_object().key("time").number(care_time(context).host_s);
   json.put_boolean("configured", !stored_text(map, care::config_bucket, care::config_key).empty());
   json.put("fault", config.ok() ? "" : config.error().message());
   json.key("lastRun").raw(to_json(stored_record(map, care_lock_bucket, care_last_key)));
-  if (config.ok()) {
-    estate = estate_in(map, std::move(config).value());
-    put_entities(json, *estate, now, Paging(request));
-  }
-  put_site_states(json, map, estate ? &*estate : nullptr, now.host_s);
+  if (summary != nullptr) put_entities(json, *summary, Paging(request));
+  put_site_states(json, map, summary);
   put_plan_states(json, map);
-  return json.end_object().take();
+  co_return json.end_object().take();
 }
 
-Result<care::Estate> stored_estate(const map::Map& map) {
-  SP_TRY(care::Config config, stored_policies(map));
-  return estate_in(map, std::move(config));
+// It has all that concerns this machine or volume.
+Result<care::Estate> stored_estate(const Context& context, const std::string& called) {
+  SP_TRY(const care::Config config, stored_policies(context.map()));
+  RelatedRows related(context.map(), context.index(), config);
+  related.add_called(called);
+  return related.estate();
 }
 
 Reply care_points(Context& context, SpCarePoints request) {
   const std::string& entity = request.entity;
   const Paging paging(request.page);
-  SP_TRY(const care::Estate estate, stored_estate(context.map()));
+  SP_TRY(const care::Estate estate, stored_estate(context, entity));
   const care::Now now = care_time(context);
   const auto all = care::standings_of(estate, now, entity);
   const auto found = all.find(entity);
@@ -256,8 +310,9 @@ Reply care_points(Context& context, SpCarePoints request) {
   return json.end_array().end_object().take();
 }
 
-Result<std::vector<VolumeId>> snapshots_to_hold(const map::Map& map, const SpPointHold& request) {
-  SP_TRY(const care::Estate estate, stored_estate(map));
+Result<std::vector<VolumeId>> snapshots_to_hold(const Context& context,
+                                                const SpPointHold& request) {
+  SP_TRY(const care::Estate estate, stored_estate(context, request.entity));
   SP_TRY(const care::Point* const point, care::find_point(estate, request.entity, request.point));
   std::vector<VolumeId> ids;
   for (const care::Row& row : point->snapshots) ids.push_back(static_cast<VolumeId>(row.serial));
@@ -286,7 +341,7 @@ Reply point_hold(Context& context, SpPointHold request, Fields& faults) {
   if (tag.size() > limits::name_bytes_max)
     faults.fault("the reason is too long: a tag holds about 200 letters");
   SP_CO_CHECK(faults.finish());
-  SP_CO_TRY(const auto snapshots, snapshots_to_hold(context.map(), request));
+  SP_CO_TRY(const auto snapshots, snapshots_to_hold(context, request));
   ExpiryLocks& expiry = context.core().shared<ExpiryLocks>();
   std::vector<io::AtExit> kept;
   for (const VolumeId id : snapshots) {

@@ -18,13 +18,18 @@ struct LastStoredCount {
   std::optional<io::Instant> time;
   bool is_complete = false;
   std::map<VolumeId, uint64_t> bytes;
+  std::map<map::GlobalId, std::vector<VolumeId>> snapshots;  // by billed_volume_of()
 };
 
 Task<> renew_stored_count(Context& context, LastStoredCount& last) {
   SP_AWAIT_VALUE(const Usage usage, context.count_usage());
   const Holdings holdings(context.map(), usage);
-  last = {context.core().now(), usage.missing.empty(), {}};
-  for (const auto& [id, volume] : context.map().volumes) last.bytes[id] = holdings.of(id).stored;
+  const map::Map& map = context.map();
+  last = {context.core().now(), usage.missing.empty(), {}, {}};
+  for (const auto& [id, row] : map.volumes) {
+    last.bytes[id] = holdings.of(id).stored;
+    if (map::is_snapshot(map, id)) last.snapshots[billed_volume_of(map, row)].push_back(id);
+  }
 }
 
 Reply volumes_stored(Context& context, SpVolumesStored request) {
@@ -39,13 +44,10 @@ Reply volumes_stored(Context& context, SpVolumesStored request) {
   if (!last.is_complete) co_return "{}";
 
   const map::Map& map = context.map();
-  std::map<map::GlobalId, uint64_t*> sums;
-  for (auto& [id, bytes] : in_snapshots) sums[map::born_of(map, id)] = &bytes;
-  for (const auto& [id, row] : map.volumes) {
-    if (!map::is_snapshot(map, id) || !is_shown(map, id) || !context.sees(id)) continue;
-    if (const auto sum = sums.find(billed_volume_of(map, row)); sum != sums.end())
-      *sum->second += last.bytes[id];
-  }
+  for (auto& [volume, bytes] : in_snapshots)
+    for (const VolumeId id : last.snapshots[map::born_of(map, volume)])
+      if (map.volumes.contains(id) && is_shown(map, id) && context.sees(id))
+        bytes += last.bytes[id];
   Json json;
   json.begin_object();
   for (const auto& [id, bytes] : in_snapshots) {

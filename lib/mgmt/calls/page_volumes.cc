@@ -4,6 +4,7 @@
 #include "backup/volumecare/point.h"
 #include "cluster/map/remote_export_rules.h"
 #include "mgmt/calls/attachments.h"
+#include "mgmt/calls/listed_rows.h"
 #include "mgmt/calls/page.h"
 #include "mgmt/planning/snapshot_source.h"
 #include "mgmt/planning/target_views.h"
@@ -93,11 +94,10 @@ uint64_t rank_by(const map::Map& map, const std::string& sort, const VolumeFacts
 void put_snapshots_of(Json& json, const Context& context, VolumeId volume, const Paging& paging) {
   const map::Map& map = context.map();
   std::vector<const map::Lineage*> all;
-  for (auto at = map.lineages.rbegin(); at != map.lineages.rend(); ++at)
-    if (is_taken_of(map, at->second, volume) && map.volumes.contains(at->first) &&
-        is_shown(map, at->first) && context.sees(at->first) &&
-        paging.matches(map.volumes.at(at->first).name))
-      all.push_back(&at->second);
+  for (const VolumeId id : snapshots_taken_of(map, context.index(), volume))
+    if (is_shown(map, id) && context.sees(id) && paging.matches(map.volumes.at(id).name))
+      all.push_back(&map.lineages.at(id));
+  std::ranges::reverse(all);
   const auto [first, end] = paging.range(all.size());
   json.key("snapshots").begin_object().put_number("total", all.size()).put_number("offset", first);
   json.key("rows").begin_array();
@@ -133,10 +133,9 @@ Reply volumes_page(Context& context, SpVolumesPage request) {
   const map::Map& map = context.map();
   const VolumeFacts facts(map);
   std::vector<ListedVolume> rows;
-  size_t all = 0;
-  for (const auto& [id, volume] : map.volumes) {
-    if (map::is_snapshot(map, id) || !is_shown(map, id) || !context.sees(id)) continue;
-    ++all;
+  SP_TRY(const ListedRows listed, listed_rows(context, Listed::volumes, {}));
+  for (const map::Volume* const one : listed) {
+    const map::Volume& volume = *one;
     ListedVolume row{&volume, shown_name(map, volume)};
     if (!paging.wants_all() && !paging.matches(searched_text(map, row))) continue;
     row.rank = rank_by(map, request.sort, facts, volume);
@@ -155,7 +154,7 @@ Reply volumes_page(Context& context, SpVolumesPage request) {
   std::nth_element(rows.begin(), page, rows.end(), in_order);
   std::partial_sort(page, rows.begin() + static_cast<ptrdiff_t>(end), rows.end(), in_order);
   Json json;
-  json.begin_object().put_number("all", all).put_number("total", rows.size());
+  json.begin_object().put_number("all", listed.size()).put_number("total", rows.size());
   json.put_number("offset", first).key("rows").begin_array();
   for (size_t i = first; i < end; ++i) {
     put_listed(json.begin_object(), map, facts, *rows[i].volume);

@@ -90,7 +90,7 @@ Reply look_and_revert(CallerProcess& process, keeper::Lock* lock, SpPointRevert 
   std::vector<std::string> warnings;
   const keeper::Session session{process, [lock] { return lock->renew(); },
                                 [&warnings](const std::string& text) { warnings.push_back(text); }};
-  SP_AWAIT(keeper::View view, keeper::look(process, process, std::nullopt));
+  SP_AWAIT(keeper::View view, keeper::look(process, process, std::nullopt, request.entity));
   SP_CO_TRY(keeper::Chosen chosen, keeper::choose(std::move(view), request.entity, request.point));
   SP_AWAIT(const keeper::Reverted done, keeper::revert(session, chosen, lock == nullptr));
   co_return reverted_json(chosen, done, warnings);

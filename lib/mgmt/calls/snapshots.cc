@@ -16,6 +16,7 @@
 #include "mgmt/planning/scope.h"
 #include "mgmt/planning/snapshot_names.h"
 #include "mgmt/planning/views.h"
+#include "mgmt/planning/volume_index.h"
 #include "mgmt/requests/context.h"
 #include "mgmt/requests/in_use.h"
 #include "mgmt/requests/moving.h"
@@ -289,10 +290,11 @@ Task<Status> revert_and_keep(Context& context, Revert revert) {
   co_return {};
 }
 
-bool is_above_quota(const map::Map& map, const std::string& tenant) {
+bool is_above_quota(const Context& context, const std::string& tenant) {
+  const map::Map& map = context.map();
   const auto row = map.tenants.find(tenant);
   return row != map.tenants.end() &&
-         map::usage_of_tenant(map, tenant).bytes > row->second.bytes_max;
+         context.index().tenants().of(map, tenant).bytes > row->second.bytes_max;
 }
 
 Reply volume_revert(Context& context, VolumeRevert request, Fields& faults) {
@@ -306,7 +308,7 @@ Reply volume_revert(Context& context, VolumeRevert request, Fields& faults) {
   if (keeps_size && volume->size_bytes < snapshot.size_bytes)
     co_return Error(Code::refused, "the snapshot is larger than the volume: say revertSize");
   const bool grows = keeps_size && volume->size_bytes > snapshot.size_bytes;
-  if (grows && is_above_quota(context.map(), volume->tenant))
+  if (grows && is_above_quota(context, volume->tenant))
     co_return Error(Code::no_space,
                     "the tenant is above its quota, so the volume could not get its size "
                     "back: say revertSize, or have the quota raised");

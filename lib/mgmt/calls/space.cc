@@ -1,9 +1,11 @@
 // Calls about the space that volumes and snapshots take.
 #include <algorithm>
 
+#include "api/calls/lists.h"
 #include "backup/volumecare/point.h"
 #include "cluster/map/lineage.h"
 #include "mgmt/calls/arguments.h"
+#include "mgmt/calls/listed_rows.h"
 #include "mgmt/planning/erasure.h"
 #include "mgmt/planning/holdings.h"
 #include "mgmt/planning/views.h"
@@ -12,16 +14,17 @@ namespace sp::mgmt {
 
 namespace {
 
-Reply reply_space(Context& context, bool of_snapshots) {
+Reply reply_space(Context& context, Listed kind, ListFilter filter) {
   SP_AWAIT(const Usage usage, count_all_usage(context));
+  SP_CO_TRY(const ListedRows rows, listed_rows(context, kind, filter));
   const map::Map& map = context.map();
-  const Parents parents(map, &context.caller());
+  const Parents parents(map, context.index(), &context.caller());
   const Holdings holdings(map, usage);
   Json json;
   json.begin_array();
-  for (const auto& [id, volume] : map.volumes) {
-    if (!is_shown(map, id) || !context.sees(id) || map::is_snapshot(map, id) != of_snapshots)
-      continue;
+  for (const map::Volume* const row : rows) {
+    const map::Volume& volume = *row;
+    const VolumeId id = volume.id;
     json.begin_object();
     put_volume(json, map, parents, volume);
     json.put_number("spaceUsed", freed_without(usage, id))
@@ -83,8 +86,13 @@ Reply volume_blank(Context& context) {
   co_return json.begin_object().put_boolean("blank", is_blank).end_object().take();
 }
 
-Reply volumes_space(Context& context) { return reply_space(context, false); }
-Reply snapshots_space(Context& context) { return reply_space(context, true); }
+Reply volumes_space(Context& context, VolumesSpace request) {
+  return reply_space(context, Listed::volumes, request);
+}
+
+Reply snapshots_space(Context& context, SnapshotsSpace request) {
+  return reply_space(context, Listed::snapshots, request);
+}
 
 // The plugin of Proxmox takes each row with virt=pve for one of its images. It would offer a
 // recovery point for deletion, and it gives up the whole list at a row that fits none of its kinds.
@@ -104,7 +112,7 @@ bool misleads_proxmox(const map::Map& map, const map::Volume& row) {
 Reply volumes_and_snapshots_list(Context& context) {
   SP_AWAIT_VALUE(const Usage usage, context.count_usage());
   const map::Map& map = context.map();
-  const Parents parents(map, &context.caller());
+  const Parents parents(map, context.index(), &context.caller());
   const Holdings holdings(map, usage);
   const bool may_be_driver = !context.careful() || context.request().by_default;
   Json json;
@@ -132,12 +140,8 @@ CallRows space_calls() {
             "List volumes and snapshots together, in the member \"volumes\".",
             needs(Role::viewer, Scope::tenants), lists_all_members},
            volumes_and_snapshots_list},
-          {{"GET", "VolumesSpace", "List the volumes with the space that they use.",
-            needs(Role::viewer, Scope::tenants), lists_all_members},
-           volumes_space},
-          {{"GET", "SnapshotsSpace", "List the snapshots with the space that they use.",
-            needs(Role::viewer, Scope::tenants), lists_all_members},
-           snapshots_space},
+          volumes_space,
+          snapshots_space,
           {{"GET", "SpVolumeBlank/{volume}",
             "Report whether the servers hold no block of a volume, or of the snapshots below it.",
             needs(Role::viewer, Scope::tenants)},

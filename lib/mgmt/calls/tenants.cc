@@ -13,6 +13,7 @@
 #include "mgmt/calls/target_steps.h"
 #include "mgmt/planning/machines.h"
 #include "mgmt/planning/target_views.h"
+#include "mgmt/planning/volume_index.h"
 #include "mgmt/requests/context.h"
 #include "mgmt/requests/safeguard_log.h"
 
@@ -68,14 +69,12 @@ void put_tenant(Json& json, const Context& context, const map::Tenant& row,
 
 Reply tenants_list(Context& context) {
   const map::Map& map = context.map();
-  std::map<std::string, map::TenantUsage> usage;
-  for (const auto& [id, volume] : map.volumes)
-    if (!volume.tenant.empty()) usage[volume.tenant].add(map, volume);
+  const map::TenantSums& usage = context.index().tenants();
   const std::string& own = context.caller().tenant;
   Json json;
   json.begin_array();
   for (const auto& [name, row] : map.tenants)
-    if (own.empty() || name == own) put_tenant(json, context, row, usage[name]);
+    if (own.empty() || name == own) put_tenant(json, context, row, usage.of(map, name));
   return json.end_array().take();
 }
 
@@ -154,7 +153,7 @@ Reply commit_tenant(Context& context, map::PutTenant put, const TenantSettings& 
         faults.missing(fmt::format("node {} does not exist", node));
   }
   SP_CHECK(faults.finish());
-  const map::TenantUsage usage = map::usage_of_tenant(map, row.name);
+  const map::TenantUsage usage = context.index().tenants().of(map, row.name);
   if (usage.bytes > row.bytes_max || usage.volumes > row.volumes_max ||
       usage.snapshots > row.snapshots_max)
     context.note("the tenant is above its quota: it keeps what it has, and cannot grow");
@@ -202,8 +201,7 @@ Reply volume_set_tenant(Context& context, SpVolumeSetTenant request) {
       fmt::format("the tenant of '{}' has changed", shown_name(context.map(), *volume));
   Safeguards safeguards{leniency_of(context.map())};
   if (tenant != volume->tenant || (has_tag && tenant.empty())) {
-    if (!request.keep_access)
-      SP_CO_CHECK(check_access_ends(context.map(), *volume, tenant, safeguards));
+    if (!request.keep_access) SP_CO_CHECK(check_access_ends(context, *volume, tenant, safeguards));
     if (!request.merge) SP_CO_CHECK(check_joins_no_stranger(context, id, tenant, safeguards));
   }
   SP_AWAIT_CHECK(context.propose(map::SetVolumeTenant{id, tenant}));

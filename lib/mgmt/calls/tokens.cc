@@ -10,6 +10,7 @@
 #include "mgmt/calls/tenants.h"
 #include "mgmt/planning/admission.h"
 #include "mgmt/planning/scope.h"
+#include "mgmt/planning/volume_index.h"
 #include "mgmt/requests/context.h"
 #include "mgmt/requests/gate.h"
 #include "mgmt/system/host_tokens.h"
@@ -87,7 +88,7 @@ Reply who_am_i(Context& context) {
   json.put("cluster", map.cluster.name).put_boolean("maySetLimits", may_set_limits(map, caller));
   if (const map::Tenant* const tenant = tenant_of(map, caller))
     put_quota(json.put("prefix", tenant->prefix), *tenant,
-              map::usage_of_tenant(map, caller.tenant));
+              context.index().tenants().of(map, caller.tenant));
   else
     json.put("prefix", "").key("quota").null().key("usage").null();
   json.put_boolean(

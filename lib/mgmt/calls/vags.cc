@@ -23,11 +23,12 @@ Result<const map::AllocationGroup*> find_vag(const map::Map& map, const std::str
 }
 
 // The group that the request wants this volume or snapshot in. It is in that of its parent always.
-Result<const map::AllocationGroup*> wanted_vag(const map::Map& map, const map::Volume& volume,
+Result<const map::AllocationGroup*> wanted_vag(const Context& context, const map::Volume& volume,
                                                const Value& vag_id) {
+  const map::Map& map = context.map();
   const std::string id = vag_id.text_or_empty();
   if (id != "parent") return find_vag(map, id);
-  if (!Parents(map, nullptr, volume.id).of(volume.id).empty()) return &map.groups.at(volume.group);
+  if (!Parents(map, context.index()).of(volume.id).empty()) return &map.groups.at(volume.group);
   return Error(Code::invalid, fmt::format("vagId: '{}' has no parent", shown_name(map, volume)));
 }
 
@@ -68,14 +69,14 @@ Reply vag_update(Context& context, VagUpdate request) {
 Reply volume_update_vag(Context& context, VolumeUpdateVag request, Fields& faults) {
   SP_TRY(const map::Volume* const volume, context.volume(request.name));
   SP_CHECK(faults.finish());
-  SP_TRY(const auto* const group, wanted_vag(context.map(), *volume, request.vag_id));
+  SP_TRY(const auto* const group, wanted_vag(context, *volume, request.vag_id));
   return send_to_template(context, volume->id, group->template_name, request.force);
 }
 
 Reply snapshot_update_vag(Context& context, SnapshotUpdateVag request, Fields& faults) {
   SP_TRY(const map::Volume* const snapshot, context.snapshot(request.name));
   SP_CHECK(faults.finish());
-  SP_TRY(const auto* const group, wanted_vag(context.map(), *snapshot, request.vag_id));
+  SP_TRY(const auto* const group, wanted_vag(context, *snapshot, request.vag_id));
   if (group->id == snapshot->group) return context.ok();
   return error_named(
       names::not_supported,

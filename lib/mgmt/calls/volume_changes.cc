@@ -61,7 +61,7 @@ Task<Result<const map::Volume*>> propose_volume(Context& context, Create create)
   const auto source = context.map().volumes.find(source_of(create));
   if (create.tenant.empty() && context.json()["tenant"].is_null() &&
       (source == context.map().volumes.end() || source->second.tenant.empty())) {
-    if (const std::string owner = owner_by_machine(context.map(), 0, create.tags); !owner.empty())
+    if (const std::string owner = owner_by_machine(context, 0, create.tags); !owner.empty())
       create.tags.try_emplace(map::owner_tag, owner);
   }
   SP_AWAIT_CHECK(context.propose(create));
@@ -323,7 +323,7 @@ Reply volume_update(Context& context, VolumeUpdate request, Fields& faults) {
   if (!request.limits.empty()) update.limits = request.limits.on(volume->limits);
   SP_CO_CHECK(faults.finish());
   SP_CO_CHECK(check_token_stays_true(map, *volume, update));
-  follow_owner_of_machine(map, update);
+  follow_owner_of_machine(context, update);
   if (update.size_bytes.value_or(UINT64_MAX) < volume->size_bytes)
     SP_CO_CHECK(check_may_shrink(map, volume->id));
   if (target != bound_for) {

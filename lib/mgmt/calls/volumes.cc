@@ -2,13 +2,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <functional>
 
 #include "api/calls/lists.h"
 #include "api/calls/snapshots.h"
 #include "backup/volumecare/point.h"
+#include "mgmt/calls/listed_rows.h"
 #include "mgmt/planning/holdings.h"
-#include "mgmt/planning/snapshot_source.h"
 #include "mgmt/planning/views.h"
 #include "mgmt/requests/context.h"
 
@@ -17,6 +16,10 @@ namespace sp::mgmt {
 namespace {
 
 constexpr uint64_t objects_described_max = 1u << 18;  // one TiB; a description has a line for each
+
+Parents parents_for(Context& context) {
+  return {context.map(), context.index(), &context.caller()};
+}
 
 // Handlers that answer with `view` of what the path names.
 using VolumeView = Reply (*)(Context&, const map::Volume*);
@@ -49,18 +52,17 @@ void put_short_row(Json& json, const map::Map& map, const map::Volume& volume) {
     json.key("targetDeleteDate").number(lineage->second.delete_at_s);
 }
 
-Reply reply_list(Context& context, const std::vector<std::string>& members,
-                 const std::function<bool(const map::Volume&)>& chosen) {
+Reply reply_list(Context& context, Listed kind, const std::vector<std::string>& members,
+                 const ListFilter& filter) {
+  SP_TRY(const ListedRows rows, listed_rows(context, kind, filter));
   const map::Map& map = context.map();
   const bool is_short = members == care::row_members();
   Json json(is_short ? std::vector<std::string>() : members);
-  std::optional<Parents> parents;
-  if (!is_short) parents.emplace(map, &context.caller());
+  const Parents parents = parents_for(context);
   json.begin_array();
-  for (const auto& [id, volume] : map.volumes) {
-    if (!is_shown(map, id) || !context.sees(id) || !chosen(volume)) continue;
+  for (const map::Volume* const row : rows) {
     json.begin_object();
-    is_short ? put_short_row(json, map, volume) : put_volume(json, map, *parents, volume);
+    is_short ? put_short_row(json, map, *row) : put_volume(json, map, parents, *row);
     json.end_object();
   }
   return json.end_array().take();
@@ -69,7 +71,7 @@ Reply reply_list(Context& context, const std::vector<std::string>& members,
 Reply reply_one(Context& context, const map::Volume* volume) {
   Json json;
   json.begin_array().begin_object();
-  put_volume(json, context.map(), Parents(context.map(), &context.caller(), volume->id), *volume);
+  put_volume(json, context.map(), parents_for(context), *volume);
   return json.end_object().end_array().take();
 }
 
@@ -105,17 +107,19 @@ std::vector<DiskId> draining_under(const map::Map& map, const map::Volume& volum
 }
 
 // `usage`: null: not asked for.
-std::string status_of_volumes(Context& context, const Usage* usage) {
+Reply status_of_volumes(Context& context, const ListFilter& filter, const Usage* usage) {
+  SP_TRY(const ListedRows rows, listed_rows(context, Listed::both, filter));
   const map::Map& map = context.map();
   const SetStates states(map);
   const DrainedSets draining = draining_sets(map);
-  const Parents parents(map, &context.caller());
+  const Parents parents = parents_for(context);
   std::optional<Holdings> holdings;
   if (usage != nullptr) holdings.emplace(map, *usage);
   Json json;
   json.begin_object();
-  for (const auto& [id, volume] : map.volumes) {
-    if (!is_shown(map, id) || !context.sees(id)) continue;
+  for (const map::Volume* const row : rows) {
+    const map::Volume& volume = *row;
+    const VolumeId id = volume.id;
     const auto summary = states.of(volume);
     json.key(shown_name(map, volume)).begin_object();
     put_volume(json, map, parents, volume);
@@ -158,7 +162,7 @@ Reply describe_objects(Context& context, const map::Volume* volume) {
   }
   Json json;
   json.begin_object();
-  put_volume(json, map, Parents(map, &context.caller(), volume->id), *volume);
+  put_volume(json, map, parents_for(context), *volume);
   json.key("objects").begin_array();
   for (uint64_t i = 0; i < objects; ++i) {
     const auto set = map.sets.find(map::set_of(map, *volume, static_cast<uint32_t>(i)));
@@ -193,7 +197,7 @@ Reply get_info(Context& context, const map::Volume* volume) {
   });
   Json json;
   json.begin_object();
-  put_volume(json, map, Parents(map, &context.caller(), volume->id), *volume);
+  put_volume(json, map, parents_for(context), *volume);
   json.put_number("disksCount", by_disk.size());
   json.key("objectsPerChain").begin_array();
   for (const auto& [disks, objects] : acting) put_chain(json, disks, objects);
@@ -205,33 +209,26 @@ Reply get_info(Context& context, const map::Volume* volume) {
 }
 
 Reply volumes_list(Context& context, VolumesList request) {
-  const map::Map& map = context.map();
-  return reply_list(context, request.members,
-                    [&](const map::Volume& row) { return !map::is_snapshot(map, row.id); });
+  return reply_list(context, Listed::volumes, request.members, request.filter);
 }
 
 Reply snapshots_list(Context& context, SnapshotsList request) {
-  const map::Map& map = context.map();
-  return reply_list(context, request.members,
-                    [&](const map::Volume& row) { return map::is_snapshot(map, row.id); });
+  return reply_list(context, Listed::snapshots, request.members, request.filter);
 }
 
-Reply volumes_get_status(Context& context) {
+Reply volumes_get_status(Context& context, VolumesGetStatus request) {
   SP_AWAIT_VALUE(const Usage usage, context.count_usage());
-  co_return status_of_volumes(context, &usage);
+  SP_AWAIT_RETURN(status_of_volumes(context, request, &usage));
 }
 
-Reply volumes_get_status_quick(Context& context) { return status_of_volumes(context, nullptr); }
+Reply volumes_get_status_quick(Context& context, VolumesGetStatusQuick request) {
+  return status_of_volumes(context, request, nullptr);
+}
 
-// Those that were taken of it, whatever it was rolled back to since.
 Reply volume_list_snapshots(Context& context, VolumeListSnapshots request, Fields& faults) {
-  SP_TRY(const map::Volume* const volume, context.volume(request.volume));
+  SP_CHECK(context.volume(request.volume));
   SP_CHECK(faults.finish());
-  const auto& lineages = context.map().lineages;
-  return reply_list(context, request.list.members, [&](const map::Volume& row) {
-    const auto at = lineages.find(row.id);
-    return at != lineages.end() && is_taken_of(context.map(), at->second, volume->id);
-  });
+  return reply_list(context, Listed::snapshots, request.members, {.taken_of = request.volume});
 }
 
 }  // namespace
@@ -249,12 +246,8 @@ CallRows volume_calls() {
       {{"GET", "VolumeGetInfo/{volume}",
         "Describe a volume, with the number of its objects on each disk.", anyone},
        view_of_volume<get_info>},
-      {{"GET", "VolumesGetStatus", "Report the state of all volumes and snapshots.",
-        needs(Role::viewer, Scope::tenants), lists_all_members},
-       volumes_get_status},
-      {{"GET", "VolumesGetStatusQuick", "Like VolumesGetStatus, but without the stored sizes.",
-        needs(Role::viewer, Scope::tenants), lists_all_members},
-       volumes_get_status_quick},
+      volumes_get_status,
+      volumes_get_status_quick,
       {{"GET", "Snapshot/{snapshot}", "Return a list that contains only this snapshot.", anyone},
        view_of_snapshot<reply_one>},
       {{"GET", "SnapshotDescribe/{snapshot}",

@@ -57,7 +57,7 @@ bool begin_due_deletions(Job& job) {
     if (!needed_by_moves) needed_by_moves = snapshots_needed_by_moves(core);
     if (needed_by_moves->contains(id)) continue;
     if (locks.expiring.size() >= deletions_in_flight_max) return false;
-    if (is_held(map, id)) continue;
+    if (is_held(map, core.index(), id)) continue;
     const int64_t now_ms = std::max<int64_t>(core.member.time().now_ms, 0);
     if (begin_purge(job, locks.expiring, id, deletion(map, id, now_ms)))
       core.host.log.info("snapshot is deleted: its time has come, or nothing stands on it any more",

@@ -10,6 +10,7 @@
 #include "backup/sites/home.h"
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/tenant_rules.h"
+#include "mgmt/planning/volume_index.h"
 
 namespace sp::mgmt {
 
@@ -24,16 +25,27 @@ Result<care::Config> care_config_of(const std::string& text) {
   return text.empty() ? care::Config() : care::parse_config(text, "the settings of VolumeCare");
 }
 
-MachineOfVolume machine_of(const map::Map& map, const care::Config& config,
-                           const care::Row& volume) {
+std::vector<const map::Volume*> volumes_tagged(const map::Map& map, const VolumeIndex* index,
+                                               const std::string& name, std::string_view value) {
+  std::vector<const map::Volume*> rows;
+  if (index != nullptr)
+    rows = index->rows(map, VolumeIndex::key(VolumeIndex::By::volume_tag, name, value));
+  else
+    for (const auto& [id, row] : map.volumes) rows.push_back(&row);
+  std::erase_if(rows, [&](const map::Volume* row) {
+    return tag_of(*row, name) != value || map::is_snapshot(map, row->id) || !is_shown(map, row->id);
+  });
+  return rows;
+}
+
+MachineOfVolume machine_of(const map::Map& map, const care::Config& config, const care::Row& volume,
+                           const VolumeIndex* index) {
   std::vector<care::Row> rows{volume};
   if (const std::string label = care::entity_of(volume, config.groups); care::is_machine(label)) {
     const std::string key = label.substr(0, label.find('='));
-    for (const auto& [id, row] : map.volumes) {
-      if (tag_of(row, key) == volume.tag(key) && id != volume.serial &&
-          !map::is_snapshot(map, id) && is_shown(map, id) && !map::is_work_volume(row))
-        rows.push_back(sites::row_of(map, row));
-    }
+    for (const map::Volume* const row : volumes_tagged(map, index, key, volume.tag(key)))
+      if (row->id != volume.serial && !map::is_work_volume(*row))
+        rows.push_back(sites::row_of(map, *row));
   }
   const std::vector<care::Membership> all = care::memberships_of(rows, config.groups);
   MachineOfVolume machine{all[0]};

@@ -8,12 +8,10 @@ namespace sp::mgmt {
 
 namespace {
 
-// What each disk would hold if the chosen volumes were written in full.
-template <class Chosen>
-std::map<DiskId, uint64_t> objects_by_disk(const map::Map& map, const Chosen& chosen) {
-  std::map<GroupId, uint64_t> objects, sets;
-  for (const auto& [id, volume] : map.volumes)
-    if (chosen(volume)) objects[volume.group] += volume.end() / limits::object_bytes + 1;
+// What each disk would hold if the groups had so many objects.
+std::map<DiskId, uint64_t> objects_by_disk(const map::Map& map,
+                                           const std::map<GroupId, uint64_t>& objects) {
+  std::map<GroupId, uint64_t> sets;
   for (const auto& [id, set] : map.sets) sets[id.group]++;
   std::map<DiskId, uint64_t> by_disk;
   for (const auto& [id, set] : map.sets) {
@@ -26,7 +24,8 @@ std::map<DiskId, uint64_t> objects_by_disk(const map::Map& map, const Chosen& ch
 
 }  // namespace
 
-std::set<DiskId> disks_near_object_limit(const map::Map& map, const std::set<GroupId>& groups) {
+std::set<DiskId> disks_near_object_limit(const map::Map& map, const VolumeIndex& index,
+                                         const std::set<GroupId>& groups) {
   // A store holds one object for each 12 blocks. A volume may have as many objects again for its
   // holes, and deleted snapshots leave theirs for a while.
   constexpr uint64_t safe_bytes_per_object = uint64_t{48} * limits::block_bytes;
@@ -34,7 +33,7 @@ std::set<DiskId> disks_near_object_limit(const map::Map& map, const std::set<Gro
   for (const auto& [id, set] : map.sets)
     if (groups.empty() || groups.contains(id.group))
       concerned.insert(set.acting.begin(), set.acting.end());
-  for (const auto& [id, objects] : objects_by_disk(map, [](const map::Volume&) { return true; })) {
+  for (const auto& [id, objects] : objects_by_disk(map, index.sums().objects)) {
     const auto disk = map.disks.find(id);
     if (concerned.contains(id) && disk != map.disks.end() &&
         objects > disk->second.capacity_bytes / safe_bytes_per_object)
@@ -44,12 +43,10 @@ std::set<DiskId> disks_near_object_limit(const map::Map& map, const std::set<Gro
 }
 
 std::map<DiskId, uint64_t> objects_percent_after_snapshot(const map::Map& map,
+                                                          const VolumeIndex& index,
                                                           const DiskUsage& usage) {
-  const auto is_live = [&map](const map::Volume& volume) {
-    return !map::is_snapshot(map, volume.id);
-  };
   std::map<DiskId, uint64_t> percent;
-  for (const auto& [id, live] : objects_by_disk(map, is_live)) {
+  for (const auto& [id, live] : objects_by_disk(map, index.sums().volume_objects)) {
     const auto report = usage.find(id);
     if (report == usage.end() || report->second.objects_total == 0) continue;
     // What was never written is not written again.

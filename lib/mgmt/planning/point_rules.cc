@@ -40,17 +40,30 @@ bool is_in_same_point(const map::Volume& a, const map::Volume& b) {
       [&](const char* key) { return api::tag_of(a, key) == api::tag_of(b, key); });
 }
 
+// Those that are not in the trash, with `row`.
+std::vector<const map::Volume*> snapshots_of_point(const map::Map& map, const VolumeIndex& index,
+                                                   const map::Volume& row) {
+  using By = VolumeIndex::By;
+  const std::string_view entity = api::tag_of(row, care::tag::entity);
+  auto rows = index.rows(map, entity.empty()
+                                  ? VolumeIndex::key(By::snapshot)
+                                  : VolumeIndex::key(By::snapshot_tag, care::tag::entity, entity));
+  std::erase_if(rows, [&](const map::Volume* other) {
+    return !is_in_same_point(row, *other) || living_snapshot(map, other->id) == nullptr;
+  });
+  return rows;
+}
+
 bool is_tier_copy_of(const map::Map& map, const map::Volume& copy, const map::Volume& original) {
   return api::tag_of(copy, care::tag::copy).starts_with(api::global_id(map, original.id) + ".");
 }
 
 // A move to a lower tier deletes the original or a spare copy, and the other one stays.
-bool has_stand_in(const map::Map& map, const map::Volume& row, const std::vector<VolumeId>& going) {
-  return std::ranges::any_of(map.volumes, [&](const auto& pair) {
-    const map::Volume& other = pair.second;
-    if (!is_in_same_point(row, other) || living_snapshot(map, other.id) == nullptr ||
-        std::ranges::count(going, other.id) != 0)
-      return false;
+bool has_stand_in(const map::Map& map, const VolumeIndex& index, const map::Volume& row,
+                  const std::vector<VolumeId>& going) {
+  return std::ranges::any_of(snapshots_of_point(map, index, row), [&](const map::Volume* one) {
+    const map::Volume& other = *one;
+    if (std::ranges::count(going, other.id) != 0) return false;
     return is_tier_copy_of(map, row, other) ||
            (is_tier_copy_of(map, other, row) && (has_hold(other) || !has_hold(row)));
   });
@@ -69,12 +82,13 @@ Error held_error(const map::Map& map, const map::Volume& row) {
                       api::tag_of(row, care::tag::slot))};
 }
 
-Status check_none_held(const map::Map& map, const std::vector<VolumeId>& going) {
+Status check_none_held(const map::Map& map, const VolumeIndex& index,
+                       const std::vector<VolumeId>& going) {
   std::vector<const map::Volume*> rows;
   for (const VolumeId id : going)
     if (const map::Volume* const row = living_snapshot(map, id)) rows.push_back(row);
   for (const map::Volume* const row : rows) {
-    // Retention deletes thousands of whole points, which must not cost a search of the map each.
+    // Retention deletes thousands of whole points, which need no search.
     size_t count = 0;
     bool has_any_hold = false;
     for (const map::Volume* const other : rows) {
@@ -83,12 +97,14 @@ Status check_none_held(const map::Map& map, const std::vector<VolumeId>& going) 
       has_any_hold = has_any_hold || has_hold(*other);
     }
     if (!has_any_hold && api::tag_of(*row, care::tag::of) == std::to_string(count)) continue;
-    if (is_held(map, row->id) && !has_stand_in(map, *row, going)) return held_error(map, *row);
+    if (is_held(map, index, row->id) && !has_stand_in(map, index, *row, going))
+      return held_error(map, *row);
   }
   return {};
 }
 
-Status check_date_of_point(const map::Map& map, VolumeId id, int64_t delete_at_s) {
+Status check_date_of_point(const map::Map& map, const VolumeIndex& index, VolumeId id,
+                           int64_t delete_at_s) {
   const map::Volume* const row = living_snapshot(map, id);
   if (row == nullptr || delete_at_s == 0) return {};
   if (delete_at_s == map::with_last_child && is_of_point(map, id))
@@ -96,7 +112,7 @@ Status check_date_of_point(const map::Map& map, VolumeId id, int64_t delete_at_s
                  fmt::format("bind: '{}' is part of a recovery point, which does not end with its "
                              "volume: set after-delete in its policy",
                              api::shown_name(map, *row)));
-  return is_held(map, id) ? held_error(map, *row) : Status();
+  return is_held(map, index, id) ? held_error(map, *row) : Status();
 }
 
 std::vector<VolumeId> deleted_by(const map::Command& command) {
@@ -147,14 +163,12 @@ bool is_of_point(const map::Map& map, VolumeId id) {
   return row != nullptr && makes_point(row->tags);
 }
 
-bool is_held(const map::Map& map, VolumeId snapshot) {
+bool is_held(const map::Map& map, const VolumeIndex& index, VolumeId snapshot) {
   const map::Volume* const row = living_snapshot(map, snapshot);
   if (row == nullptr) return false;
   if (has_hold(*row) || !row->tags.contains(care::tag::slot)) return has_hold(*row);
-  return std::ranges::any_of(map.volumes, [&](const auto& other) {
-    return has_hold(other.second) && is_in_same_point(*row, other.second) &&
-           living_snapshot(map, other.first) != nullptr;
-  });
+  return std::ranges::any_of(snapshots_of_point(map, index, *row),
+                             [](const map::Volume* other) { return has_hold(*other); });
 }
 
 std::string why_points_need_admin(const map::Map& map, const map::Command& command) {
@@ -169,12 +183,13 @@ std::string why_points_need_admin(const map::Map& map, const map::Command& comma
   return "";
 }
 
-Status check_points_stay(const map::Map& map, const map::Command& command) {
+Status check_points_stay(const map::Map& map, const VolumeIndex& index,
+                         const map::Command& command) {
   if (const auto* c = command.get_if<map::UpdateSnapshot>())
-    return check_date_of_point(map, c->snapshot, c->delete_at_s);
+    return check_date_of_point(map, index, c->snapshot, c->delete_at_s);
   if (const auto* c = command.get_if<map::RedateSnapshot>())
-    return check_date_of_point(map, c->seen.volume, c->delete_at_s);
-  return check_none_held(map, deleted_by(command));
+    return check_date_of_point(map, index, c->seen.volume, c->delete_at_s);
+  return check_none_held(map, index, deleted_by(command));
 }
 
 }  // namespace sp::mgmt

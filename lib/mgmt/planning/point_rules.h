@@ -4,18 +4,20 @@
 #include <string>
 
 #include "cluster/map/command.h"
+#include "mgmt/planning/volume_index.h"
 
 namespace sp::mgmt {
 
 // A snapshot of a recovery point, or its copy on a lower tier.
 bool is_of_point(const map::Map& map, VolumeId id);
 // The snapshot has a hold, or another snapshot of its point has one.
-bool is_held(const map::Map& map, VolumeId snapshot);
+bool is_held(const map::Map& map, const VolumeIndex& index, VolumeId snapshot);
 
 // Why the command needs the role admin. Empty: recovery points are no reason for that.
 std::string why_points_need_admin(const map::Map& map, const map::Command& command);
 // For every caller. Code::refused: the command would end a snapshot that is held. Code::invalid: it
 // would make a point end with its volume.
-Status check_points_stay(const map::Map& map, const map::Command& command);
+Status check_points_stay(const map::Map& map, const VolumeIndex& index,
+                         const map::Command& command);
 
 }  // namespace sp::mgmt

@@ -3,6 +3,7 @@
 #include "api/fields.h"
 #include "backup/volumecare/point.h"
 #include "cluster/map/taken_of.h"
+#include "mgmt/planning/volume_index.h"
 
 namespace sp::mgmt {
 
@@ -22,12 +23,19 @@ std::optional<map::GlobalId> volume_of_moved_point(const map::Volume& snapshot) 
                               (had_id.empty() ? text_of_tag(snapshot, care::tag::volume) : had_id));
 }
 
-bool is_taken_of(const map::Map& map, const map::Lineage& lineage, VolumeId volume) {
-  if (!lineage.frozen) return false;
-  if (lineage.source == volume) return true;
-  const auto row = map.volumes.find(lineage.volume);
-  const auto moved = row == map.volumes.end() ? std::nullopt : volume_of_moved_point(row->second);
-  return moved && *moved == map::born_of(map, volume);
+std::set<VolumeId> snapshots_taken_of(const map::Map& map, const VolumeIndex& index,
+                                      VolumeId volume) {
+  using By = VolumeIndex::By;
+  std::set<VolumeId> ids;
+  for (const auto key : {VolumeIndex::key(By::source, std::to_string(volume)),
+                         VolumeIndex::key(By::word, map::global_id_text(map, volume))}) {
+    for (const map::Volume* const row : index.rows(map, key))
+      if (map::is_snapshot(map, row->id) &&
+          (map.lineages.at(row->id).source == volume ||
+           volume_of_moved_point(*row) == map::born_of(map, volume)))
+        ids.insert(row->id);
+  }
+  return ids;
 }
 
 const map::Volume* row_born_here(const map::Map& map, const map::GlobalId& id) {

@@ -16,6 +16,7 @@
 #include "mgmt/planning/snapshot_names.h"
 #include "mgmt/planning/snapshot_source.h"
 #include "mgmt/planning/target_views.h"
+#include "mgmt/planning/volume_index.h"
 #include "platform/base/limits.h"
 #include "platform/base/units.h"
 
@@ -167,19 +168,6 @@ bool Parents::is_held(VolumeId volume) const {
   return viewer_ == nullptr || is_held_by(map_, *viewer_, volume);
 }
 
-// Of several snapshots with one layer, the newest counts.
-void Parents::note_snapshot(const map::Lineage& lineage) {
-  if (!lineage.frozen || !is_shown(map_, lineage.volume) || !is_seen(lineage.volume)) return;
-  const auto row = map_.volumes.find(lineage.volume);
-  if (row == map_.volumes.end()) return;
-  const map::Volume*& known = snapshots_[lineage.layer];
-  if (known == nullptr || known->id < lineage.volume) known = &row->second;
-}
-
-Parents::Parents(const map::Map& map, const Caller* viewer) : map_(map), viewer_(viewer) {
-  for (const auto& [id, lineage] : map.lineages) note_snapshot(lineage);
-}
-
 namespace {
 
 constexpr char rebase_tag_prefix[] = "sp-base.";
@@ -202,34 +190,18 @@ std::string rebase_tag(const map::Map& map, VolumeId snapshot) {
   return rebase_tag_prefix + global_id(map, snapshot);
 }
 
-// A snapshot gets its id just before the layer above it does. So the search for the holders of a
-// layer goes down from the id of its child, and then around. It is longer only below a clone.
-Parents::Parents(const map::Map& map, const Caller* viewer, VolumeId volume)
-    : map_(map), viewer_(viewer) {
-  const uint64_t highest = highest_parent_layer(map, volume);
-  const std::vector<VolumeId> chain = map::chain_of(map, map::layer_of(map, volume));
-  for (size_t i = 1; i < chain.size() && snapshots_.empty(); ++i) {
-    const auto layer = map.layers.find(chain[i]);
-    if (layer == map.layers.end() || chain[i] > highest) continue;
-    uint32_t missing = layer->second.holders;
-    auto at = map.lineages.lower_bound(chain[i - 1]);
-    const auto first = map.lineages.begin();
-    for (size_t left = map.lineages.size(); left > 0 && missing > 0; --left) {
-      at = std::prev(at == first ? map.lineages.end() : at);
-      if (at->second.layer != chain[i]) continue;
-      --missing;
-      note_snapshot(at->second);
-    }
-  }
-}
-
+// Of several snapshots with one layer, the newest counts.
 std::string Parents::of(VolumeId volume) const {
   const uint64_t highest = highest_parent_layer(map_, volume);
   VolumeId layer = map::layer_of(map_, volume);
   while ((layer = map::parent_of(map_, layer)) != 0) {
     if (layer > highest) continue;
-    const auto snapshot = snapshots_.find(layer);
-    if (snapshot != snapshots_.end()) return shown_name(map_, *snapshot->second);
+    const auto rows =
+        index_.rows(map_, VolumeIndex::key(VolumeIndex::By::layer, std::to_string(layer)));
+    for (auto row = rows.rbegin(); row != rows.rend(); ++row)
+      if (const VolumeId id = (*row)->id;
+          map::layer_of(map_, id) == layer && is_shown(map_, id) && is_seen(id))
+        return shown_name(map_, **row);
   }
   return "";
 }

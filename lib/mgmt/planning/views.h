@@ -15,6 +15,7 @@
 namespace sp::mgmt {
 
 struct Caller;
+class VolumeIndex;
 
 // The number by which clients know a server: node + 1000 * (instance - 1).
 uint32_t server_number(ServiceId id);
@@ -69,24 +70,21 @@ class SetStates {
 // none. The snapshot's id is in its name, so it means nothing on a copy.
 std::string rebase_tag(const map::Map& map, VolumeId snapshot);
 
-// The snapshots that volumes and snapshots stand on, looked up once for all that an answer shows.
+// The snapshots that volumes and snapshots stand on.
 class Parents {
  public:
-  // `viewer`: who is told; null: somebody who sees everything. It outlives this object.
-  explicit Parents(const map::Map& map, const Caller* viewer = nullptr);
-  // of() then knows only this volume or snapshot. This does not go through all snapshots.
-  Parents(const map::Map& map, const Caller* viewer, VolumeId volume);
+  // `viewer`: who is told; null: somebody who sees everything. All three outlive this object.
+  Parents(const map::Map& map, const VolumeIndex& index, const Caller* viewer = nullptr)
+      : map_(map), index_(index), viewer_(viewer) {}
   bool is_seen(VolumeId volume) const;
   bool is_held(VolumeId volume) const;  // both as in mgmt/planning/scope.h
   // The nearest one that there is, by the name that clients use; empty: none.
   std::string of(VolumeId volume) const;
 
  private:
-  void note_snapshot(const map::Lineage& lineage);
-
   const map::Map& map_;
+  const VolumeIndex& index_;
   const Caller* viewer_;
-  std::map<VolumeId, const map::Volume*> snapshots_;  // by layer
 };
 
 // Bytes of one copy that would be free without it. What it holds: mgmt/planning/holdings.h.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mgmt/planning/volume_index.h"
 #include "platform/base/planted.h"
 
 namespace sp::mgmt {
@@ -15,6 +16,14 @@ Core::~Core() {
     const std::shared_ptr<void> newest = std::move(shared_.back().second);
     shared_.pop_back();
   }
+}
+
+const VolumeIndex& Core::index() {
+  if (!index_)
+    index_ = std::make_unique<VolumeIndex>(map());
+  else if (!is_followed_)
+    *index_ = VolumeIndex(map());
+  return *index_;
 }
 
 bool Core::active() const {
@@ -71,6 +80,8 @@ io::AtExit Core::follow(Follower follower) {
 
 void Core::tell_followers(const std::vector<map::Change>& changes) {
   names.follow(map(), changes);
+  if (!std::exchange(is_followed_, true) || changes.empty()) index_.reset();
+  if (index_) index_->follow(map(), changes);
   for (const Follower& follower : followers_) follower(changes);
 }
 

@@ -17,6 +17,7 @@
 namespace sp::mgmt {
 
 class Call;
+class VolumeIndex;
 using Reports = std::vector<member::ServiceReport>;
 
 class Core {
@@ -25,6 +26,8 @@ class Core {
   ~Core();
 
   const map::Map& map() const { return member.map(); }
+  // Of map(); valid until the next wait. Without tell_followers(), each call builds it again.
+  const VolumeIndex& index();
   io::Instant now() const { return host.clock.now(); }
   // Since 1970, for what gets a date: of the whole cluster, where its beacons know it.
   int64_t time_ms() const;
@@ -85,6 +88,8 @@ class Core {
  private:
   io::Conditions conditions_{host.reactor};
   std::list<Follower> followers_;
+  std::unique_ptr<VolumeIndex> index_;  // null until somebody needs it
+  bool is_followed_ = false;
   std::vector<std::pair<const char*, std::shared_ptr<void>>> shared_;
 };
 

@@ -93,7 +93,8 @@ std::string why_not_members(Context& context, const Call& call) {
 // The commands of one tenant.
 class TenantPermits {
  public:
-  explicit TenantPermits(const Context& context) : map_(context.map()), caller_(context.caller()) {}
+  explicit TenantPermits(const Context& context)
+      : context_(context), map_(context.map()), caller_(context.caller()) {}
 
   std::string why_not(const map::Command& command) const {
     using namespace map;
@@ -206,11 +207,10 @@ class TenantPermits {
     if (!care::is_machine(entity) || (entity == entity_with(before) && keeps_cloud)) return "";
     const std::string key = entity.substr(0, entity.find('='));
     bool is_reserved = false;
-    for (const auto& [id, other] : map_.volumes) {
-      const auto tag = other.tags.find(key);
-      if (tag == other.tags.end() || tag->second != after[key]) continue;
-      if (!is_shown(map_, id) || map::is_snapshot(map_, id) || entity_with(other.tags) != entity)
-        continue;
+    for (const map::Volume* const tagged :
+         volumes_tagged(map_, &context_.index(), key, after[key])) {
+      const map::Volume& other = *tagged;
+      if (entity_with(other.tags) != entity) continue;
       const std::string_view other_cloud = tag_of(other, care::tag::cloud);
       if (other.tenant == caller_.tenant) {
         if (other_cloud == cloud) return "";  // a further disk
@@ -277,6 +277,7 @@ class TenantPermits {
     return "";
   }
 
+  const Context& context_;
   const map::Map& map_;
   const Caller& caller_;
 };
@@ -328,7 +329,7 @@ Status check_command(Context& context, const map::Command& command) {
   if (caller.is_confined()) SP_CHECK(forbid(context, TenantPermits(context).why_not(command)));
   if (caller.role != Role::admin)
     SP_CHECK(forbid(context, why_points_need_admin(context.map(), command)));
-  return check_points_stay(context.map(), command);
+  return check_points_stay(context.map(), context.index(), command);
 }
 
 bool may_give_name(const Context& context, const std::string& name) {

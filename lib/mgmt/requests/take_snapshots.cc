@@ -36,13 +36,14 @@ Error snapshot_not_taken() {
           "('sp-status' says which); nothing has changed; try again"};
 }
 
-std::set<DiskId> disks_to_check(const map::Map& map, const map::OpenCut& open) {
+std::set<DiskId> disks_to_check(const Context& context, const map::OpenCut& open) {
+  const map::Map& map = context.map();
   std::set<GroupId> groups;
   for (const auto& item : open.items) groups.insert(map.volumes.at(item.volume).group);
-  return disks_near_object_limit(map, groups);
+  return disks_near_object_limit(map, context.index(), groups);
 }
 
-// The check reads all volumes, disk sets and reports, which takes longer than a snapshot. So while
+// The check reads all disk sets and reports, which takes longer than a snapshot. So while
 // every disk is far from its limit, a series of snapshots shares one check.
 struct ObjectsSuffice {
   static constexpr auto valid_for = std::chrono::milliseconds(200);
@@ -55,17 +56,17 @@ Task<Status> check_objects(Context& context, map::OpenCut open) {
   io::Instant& suffice_until = context.core().shared<ObjectsSuffice>().until;
   const io::Instant now = context.core().now();
   if (now < suffice_until) co_return {};
-  if (disks_near_object_limit(context.map()).empty()) {
+  if (disks_near_object_limit(context.map(), context.index()).empty()) {
     suffice_until = now + ObjectsSuffice::valid_for;
     co_return {};
   }
-  const std::set<DiskId> disks = disks_to_check(context.map(), open);
+  const std::set<DiskId> disks = disks_to_check(context, open);
   if (disks.empty()) co_return {};
   SP_AWAIT_VALUE(const Result<Reports> reports, context.reports());
   if (!reports.ok()) co_return {};
   uint64_t most = 0;
   for (const auto& [disk, percent] :
-       objects_percent_after_snapshot(context.map(), disk_usage(*reports))) {
+       objects_percent_after_snapshot(context.map(), context.index(), disk_usage(*reports))) {
     most = std::max(most, percent);
     if (percent <= objects_percent_for_snapshots || !disks.contains(disk)) continue;
     co_return Error(

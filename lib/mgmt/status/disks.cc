@@ -142,10 +142,12 @@ void find_full(const std::map<DiskId, Filling>& filling, Findings& findings) {
                   "what frees how much space: run sp-volume space, and sp-snap space");
 }
 
-void find_few_objects(const map::Map& map, const Reports& reports, Findings& findings) {
+void find_few_objects(const map::Map& map, const VolumeIndex& index, const Reports& reports,
+                      Findings& findings) {
   std::vector<DiskId> disks;
   uint64_t most = 0;
-  for (const auto& [id, percent] : objects_percent_after_snapshot(map, disk_usage(reports))) {
+  for (const auto& [id, percent] :
+       objects_percent_after_snapshot(map, index, disk_usage(reports))) {
     if (percent < limits::fill_percent_warning) continue;
     disks.push_back(id);
     most = std::max(most, percent);
@@ -175,8 +177,8 @@ std::string with_disks(const std::vector<DiskId>& disks) {
   return fmt::format(", with disk{} {}", disks.size() == 1 ? "" : "s", some_numbers(disks));
 }
 
-FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
-                    Findings& findings) {
+FullDisks put_disks(Json& json, const map::Map& map, const VolumeIndex& index,
+                    const Reports& reports, int64_t now_ms, Findings& findings) {
   std::map<DiskId, Filling> filling;
   std::set<DiskId> down;
   uint64_t up = 0, capacity = 0, used = 0;
@@ -200,7 +202,7 @@ FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, int
   }
   find_fault_sets_down(map, down, now_ms, findings);
   find_full(filling, findings);
-  find_few_objects(map, reports, findings);
+  find_few_objects(map, index, reports, findings);
   put_counts(json, "disks", up, map.disks.size());
   json.key("space")
       .begin_object()

@@ -23,9 +23,11 @@ constexpr int64_t clock_difference_ms_worth_saying = 1000;
 
 void add_clocks(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                 const wire::ClusterTime& time, Findings& findings) {
-  const bool dates =
-      !map.trash.empty() || std::any_of(map.lineages.begin(), map.lineages.end(),
-                                        [](const auto& row) { return row.second.delete_at_s > 0; });
+  const auto has_dates = [&map] {
+    return !map.trash.empty() ||
+           std::any_of(map.lineages.begin(), map.lineages.end(),
+                       [](const auto& row) { return row.second.delete_at_s > 0; });
+  };
   for (const auto& report : reports) {
     const int64_t ahead_ms = report.node.clock_ahead_ms;
     const auto node = map.nodes.find(report.service.node);
@@ -38,7 +40,7 @@ void add_clocks(const map::Map& map, const std::vector<member::ServiceReport>& r
                             format_duration(std::chrono::milliseconds(std::abs(ahead_ms))),
                             ahead_ms > 0 ? "ahead of" : "behind"))
           .of_node(node->first);
-    if (report.node.dates_wait_ms != 0 && dates)
+    if (report.node.dates_wait_ms != 0 && has_dates())
       findings.warn(
           FindingCode::clock_wrong,
           fmt::format(

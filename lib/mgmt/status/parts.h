@@ -33,8 +33,8 @@ void find_why_no_quorum(const map::Map& map, const Result<Reports>& reports, Fin
 std::vector<DiskId> disks_where(const map::Map& map,
                                 const std::function<bool(const map::Disk&)>& chosen);
 std::string with_disks(const std::vector<DiskId>& disks);
-FullDisks put_disks(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
-                    Findings& findings);
+FullDisks put_disks(Json& json, const map::Map& map, const VolumeIndex& index,
+                    const Reports& reports, int64_t now_ms, Findings& findings);
 // status/data.cc
 void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t now_ms,
               Findings& findings);

@@ -6,7 +6,6 @@
 
 #include "api/acknowledged.h"
 #include "api/fields.h"
-#include "cluster/map/row_walk.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/planning/cures.h"
 #include "mgmt/planning/drive_states.h"
@@ -16,6 +15,7 @@
 #include "mgmt/planning/settings.h"
 #include "mgmt/planning/target_views.h"
 #include "mgmt/planning/trash_room.h"
+#include "mgmt/planning/volume_index.h"
 #include "mgmt/requests/context.h"
 #include "mgmt/requests/safeguard_log.h"
 #include "mgmt/status/audit_warnings.h"
@@ -136,19 +136,13 @@ void put_services(Json& json, const map::Map& map, const LinkWarnings& links, in
   client_warnings(map, findings);
 }
 
-void put_volumes(Json& json, const map::Map& map) {
-  uint64_t snapshots = 0, size = 0;
-  map::walk_rows(map, [&](const map::Volume& row, const map::Lineage& lineage) {
-    if (row.transit != 0 || map::is_in_trash(map, row.id)) return;
-    snapshots += lineage.frozen;
-    if (!lineage.frozen) size += row.size_bytes;
-  });
+void put_volumes(Json& json, const map::Map& map, const VolumeIndex::Sums& sums) {
   json.key("volumes")
       .begin_object()
-      .put_number("all", map.volumes.size() - map.trash.size() - snapshots)
+      .put_number("all", map.volumes.size() - map.trash.size() - sums.snapshots)
       .put_number("attached", map.attachments.size())
-      .put_number("size", size)
-      .put_number("snapshots", snapshots)
+      .put_number("size", sums.volume_bytes)
+      .put_number("snapshots", sums.snapshots)
       .end_object();
 }
 
@@ -238,12 +232,13 @@ Findings put_parts(Json& json, Context& context, const Result<Reports>& reports)
   put_rooms(json, map, known);
   put_services(json, map, links, now_ms, findings);
   put_targets(json, map, known, now_ms, findings);
-  const FullDisks full = put_disks(json, map, known, now_ms, findings);
+  const VolumeIndex& index = context.index();
+  const FullDisks full = put_disks(json, map, index, known, now_ms, findings);
   const DriveStates drives(map, known);
   drives.put_summary(json);
   put_sets(json, map, known, now_ms, findings);
   put_bands(json, map, known, now_ms, findings);
-  put_volumes(json, map);
+  put_volumes(json, map, index.sums());
   put_tasks(json, map, known);
   put_waiting(json, map, known, full, findings);
   const NetworkMatrix networks(map, known);

@@ -105,10 +105,11 @@ Result<api::Value> ModelCluster::post(const std::string& path, const std::string
 }
 
 Status ModelCluster::apply(const map::Command& command) {
-  Status status = state_->apply(state_->applied_index() + 1, command).status;
+  const state::Applied applied = state_->apply(state_->applied_index() + 1, command);
   usage_.reset();
+  if (api_ && !applied.changes.empty()) api_->follow_names(applied.changes);
   if (api_) api_->map_changed();
-  return status;
+  return applied.status;
 }
 
 void ModelCluster::command(const map::Command& command, Callback<void(Result<uint64_t>)> done) {

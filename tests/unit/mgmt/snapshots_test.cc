@@ -7,6 +7,7 @@
 #include "checks.h"
 #include "mgmt/planning/snapshot_names.h"
 #include "mgmt/planning/views.h"
+#include "mgmt/planning/volume_index.h"
 
 using namespace sp;
 using namespace sp::mgmt;
@@ -457,11 +458,7 @@ TEST_CASE("snapshots: the parent of one row is the one that a list shows") {
   add(9, "newer", 2, true);  // its id is higher than that of the layer above it
   for (const auto& [layer, parent] : {std::pair(2, 1), {4, 2}, {6, 2}, {7, 4}, {8, 1}})
     map.layers[layer].parent = parent;
-  const auto parent_of = [&map](VolumeId id) {
-    for (const auto& [each, row] : map.volumes)
-      CHECK_EQ(Parents(map, nullptr, each).of(each), Parents(map).of(each));
-    return Parents(map, nullptr, id).of(id);
-  };
+  const auto parent_of = [&map](VolumeId id) { return Parents(map, VolumeIndex(map)).of(id); };
   CHECK_EQ(parent_of(2), "newer");
   map.trash[9] = {};
   CHECK_EQ(parent_of(7), "older");

@@ -24,6 +24,7 @@ struct TokenBench : StateBench {
     return {line.substr(0, space), std::string(path_prefix) + line.substr(space + 1), json, token};
   }
   Value answer(const Request& request) {
+    api->follow_names({});  // a test may have changed the map by itself
     std::optional<Response> response;
     api->handle(request, [&response](Response given) { response = std::move(given); });
     REQUIRE(world.run_until([&] { return response.has_value(); }, std::chrono::minutes(10)));
