@@ -21,7 +21,7 @@ using namespace sp;
 namespace {
 
 struct Values {
-  std::string name, name_new, volume, freeze;
+  std::string name, name_new, volume, freeze, prefix;
   std::vector<std::string> names, tags;
   cli::SnapshotOptions taken;
   std::optional<uint64_t> size;
@@ -40,7 +40,9 @@ void add_confirmation(cli::Options& verb, cli::Confirmation& given) {
 }
 
 int list(cli::Remote& remote, const Values& v) {
-  if (v.volume.empty()) return remote.list_everywhere("SnapshotsList", cli::columns::snapshots);
+  if (v.volume.empty() || !v.prefix.empty())
+    return remote.list_everywhere("SnapshotsList", cli::columns::snapshots, "",
+                                  {.taken_of = v.volume, .prefix = v.prefix});
   return remote.everywhere().list("VolumeListSnapshots/" + api::path_part(v.volume),
                                   cli::columns::snapshots);
 }
@@ -86,6 +88,7 @@ int main(int argc, char** argv) {
   });
   options.verb("list", "List all snapshots, or the snapshots of one volume.")
       .optional_argument("VOLUME", v.volume, "Name of the volume, or ~ID.")
+      .text("--prefix", "TEXT", v.prefix, "List only names that begin with this text.")
       .run([&] { return list(remote, v); });
   cli::SpaceValues space;
   cli::add_snapshot_space(options, remote, space);

@@ -22,6 +22,7 @@ namespace {
 struct Values {
   std::string name, name_new;
   api::VolumeCreate create;
+  api::ListFilter filter;
   std::chrono::milliseconds delete_after{0};
   cli::VolumeOptions options;
   cli::SpaceValues space;
@@ -62,9 +63,10 @@ int main(int argc, char** argv) {
   const auto verb = [&](const char* name, const char* help) -> cli::Options& {
     return options.verb(name, help).argument("NAME", v.name, "Name of the volume, or ~ID.");
   };
-  options.verb("list", "List all volumes.").run([&] {
-    return remote.list_everywhere("VolumesList", cli::columns::volumes);
-  });
+  auto& list = options.verb("list", "List all volumes.");
+  list.text("--prefix", "TEXT", v.filter.prefix, "List only names that begin with this text.");
+  list.run(
+      [&] { return remote.list_everywhere("VolumesList", cli::columns::volumes, "", v.filter); });
   verb("show", "Show the properties of one volume.").run([&] {
     return remote.everywhere().show(v.call("Volume"), cli::columns::volume);
   });

@@ -197,7 +197,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-sim ") printf '%s\n' '--compare=NAME=VALUE' --drawn '--first-seed=N' '--focus=NAME' --help '--jobs=N' --list-focuses --list-knobs --list-planted '--nodes=N' '--plant=NAME' --probes --require-probes --scale '--seeds=N' '--set=NAME=VALUE' --shrink '--time=DURATION' --until-failure --verbose --version '--watch=VOLUME:BLOCK' '--without-faults=NUMBERS' ;;
     "sp-snap ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-snap create") printf '%s\n' --bind '--delete-after=DURATION' '--freeze=COMMAND' --help '--tag=NAME=VALUE' ;;
-    "sp-snap list") printf '%s\n' --help ;;
+    "sp-snap list") printf '%s\n' --help '--prefix=TEXT' ;;
     "sp-snap space") printf '%s\n' --help ;;
     "sp-snap show") printf '%s\n' --help ;;
     "sp-snap delete") printf '%s\n' --dry-run --help --now --yes ;;
@@ -303,7 +303,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-vcctl forget") printf '%s\n' --dry-run --help --yes ;;
     "sp-vcctl end") printf '%s\n' --dry-run --help --yes ;;
     "sp-volume ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
-    "sp-volume list") printf '%s\n' --help ;;
+    "sp-volume list") printf '%s\n' --help '--prefix=TEXT' ;;
     "sp-volume show") printf '%s\n' --help ;;
     "sp-volume status") printf '%s\n' --help ;;
     "sp-volume space") printf '%s\n' --help --total ;;
@@ -368,18 +368,17 @@ _sp_verbs() { # command: its verbs
 _sp_names() { # command, verb
   case "$1 $2" in
     "sp-volume undelete" | "sp-snap undelete") "$1" deleted --format=tsv --no-header --timeout 500ms 2>/dev/null | cut -f1; return ;;
-    "sp-target export") _sp_names sp-snap ''; set -- sp-volume ;;
     "sp-target unexport" | "sp-target move") set -- sp-target exports ;;
     "sp-target delete-group" | "sp-target add-portal") set -- sp-target groups ;;
     "sp-target delete-portal") set -- sp-target portals ;;
     "sp-target update-host" | "sp-target delete-host") set -- sp-target hosts ;;
     "sp-snap create" | "sp-snap list" | "sp-snap space") set -- sp-volume ;;
-    "sp-snap rollback" | "sp-snap diff" | "sp-volume export" | "sp-attach "*) _sp_names sp-snap ''; set -- sp-volume ;;
+    "sp-snap rollback" | "sp-snap diff" | "sp-volume export" | "sp-target export" | "sp-attach "*) _sp_volumes_or_snapshots; return ;;
   esac
   case "$1" in
     sp-balance) sp-template list --format=tsv --no-header --timeout 500ms ;;
-    sp-volume | sp-bench) sp-volume list --format=tsv --no-header --timeout 500ms ;;
-    sp-snap) sp-snap list --format=tsv --no-header --timeout 500ms ;;
+    sp-volume | sp-bench) sp-volume list ${word:+--prefix="$word"} --format=tsv --no-header --timeout 500ms ;;
+    sp-snap) sp-snap list ${word:+--prefix="$word"} --format=tsv --no-header --timeout 500ms ;;
     sp-replicate) if [ "$2" = site ]; then printf '%s\n' list show set remove; fi; sp-replicate site list --format=tsv --no-header --timeout 500ms ;;
     sp-backup) if [ "$2" = store ]; then printf '%s\n' list show set remove; fi; sp-backup store list --format=tsv --no-header --timeout 500ms ;;
     sp-vcctl) if [ "$2" = config ]; then printf '%s\n' show edit check set; else sp-vcctl status --format=tsv --no-header --timeout 500ms; fi ;;
@@ -395,6 +394,14 @@ _sp_names() { # command, verb
     sp-check) case $2 in node | disk) _sp_names "sp-$2" '' ;; esac ;;
     sp-template | sp-placement | sp-disk | sp-node | sp-kv | sp-share | sp-tenant | sp-token) "$1" list --format=tsv --no-header --timeout 500ms ;;
   esac 2>/dev/null | cut -f1
+}
+
+# Each volume can have hundreds of snapshots. So those are offered when at most one volume fits the word.
+_sp_volumes_or_snapshots() {
+  local volumes
+  volumes=$(compgen -W "$(_sp_names sp-volume '')" -- "$word")
+  [[ $volumes == *$'\n'* ]] || _sp_names sp-snap ''
+  printf '%s\n' "$volumes"
 }
 
 # The words up to the cursor, as the command gets them: names have '@' and ':' in them, where readline parts words, and options have '='.

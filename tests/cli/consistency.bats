@@ -30,12 +30,12 @@ load helper
 @test "completion offers snapshots where they are wanted, volumes where those are" {
   run bash -c "source '$SP_SOURCE/completions/sp.bash'
     sp-volume() { printf 'v1\t1\nv2\t1\n'; }
-    sp-snap() { printf 'v1@a\tv1\n'; }
+    sp-snap() { [[ \$2 != --prefix=v* ]] || printf 'v1@a\tv1\n'; }
     ask() { COMP_WORDS=(\"\$@\"); COMP_CWORD=\$((\$# - 1)); _sp_complete; echo \"\${COMPREPLY[*]}\"; }
     sp-template() { printf 'fast\t3\n'; }
-    ask sp-snap show v; ask sp-snap create v; ask sp-snap rollback v; ask sp-attach v1@; ask sp-volume show v
+    ask sp-snap show v; ask sp-snap create v; ask sp-snap rollback v; ask sp-snap rollback v1; ask sp-attach v1@; ask sp-volume show v
     ask sp-volume create x --template f; ask sp-volume create x --snapshot v"
-  assert_output "$(printf 'v1@a\nv1 v2\nv1@a v1 v2\nv1@a\nv1 v2\nfast\nv1@a')"
+  assert_output "$(printf 'v1@a\nv1 v2\nv1 v2\nv1@a v1\nv1@a\nv1 v2\nfast\nv1@a')"
 }
 
 @test "completion leaves the shell as it is, and completes names that readline parts" {

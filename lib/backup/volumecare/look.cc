@@ -12,8 +12,12 @@ namespace {
 
 // A list can have 100 000 rows. They are decoded one by one, so that no third copy is in memory.
 template <class List>
-Task<Result<std::vector<care::Row>>> read_rows(api::AsyncClient& client) {
-  SP_AWAIT(api::Value list, client.send(api::encode_call(List{care::row_members()})));
+Task<Result<std::vector<care::Row>>> read_rows(api::AsyncClient& client, api::ListFilter filter) {
+  SP_AWAIT_VALUE(auto answer, client.send(api::encode_call(List{care::row_members(), filter})));
+  // Release 0.4.0 refuses filters.
+  if (!answer.ok() && answer.error().code() == Code::invalid && filter != api::ListFilter())
+    SP_AWAIT_RETURN(read_rows<List>(client, {}));
+  SP_CO_TRY(api::Value list, std::move(answer));
   if (list.array() == nullptr)
     co_return api::malformed_answer(List::call, Error(Code::invalid, "it is not a list"));
   std::vector<care::Row> rows;
@@ -34,7 +38,7 @@ std::string location_of(const std::string& hex_id) {
 }  // namespace
 
 Task<Result<View>> look(api::AsyncClient& client, io::Clock& clock,
-                        std::optional<care::Config> config) {
+                        std::optional<care::Config> config, std::string called) {
   View view;
   SP_AWAIT(api::Bucket policies, read_bucket(client, care::config_bucket));
   view.versions[care::config_bucket] = policies.version;
@@ -57,10 +61,11 @@ Task<Result<View>> look(api::AsyncClient& client, io::Clock& clock,
   SP_AWAIT(const auto status, client.call(api::SpStatus()));
   view.location = location_of(status.cluster.id);
 
+  const api::ListFilter filter{.related_to = std::move(called)};
   // Snapshots come before volumes: an entity that is made meanwhile does not look as if it were
   // gone.
-  SP_AWAIT(auto snapshots, read_rows<api::SnapshotsList>(client));
-  SP_AWAIT(auto volumes, read_rows<api::VolumesList>(client));
+  SP_AWAIT(auto snapshots, read_rows<api::SnapshotsList>(client, filter));
+  SP_AWAIT(auto volumes, read_rows<api::VolumesList>(client, filter));
   care::Estate& estate = view.estate;
   estate =
       care::estate_of(config.value_or(care::Config()), std::move(volumes), std::move(snapshots));
@@ -69,7 +74,7 @@ Task<Result<View>> look(api::AsyncClient& client, io::Clock& clock,
   SP_AWAIT(const api::Bucket stores, read_bucket(client, care::stores_bucket));
   for (const auto& [name, text] : stores.pairs) estate.delays_s.try_emplace(name, 0);
 
-  SP_AWAIT(const auto attachments, client.call(api::SpAttachmentsList()));
+  SP_AWAIT(const auto attachments, client.call(api::SpAttachmentsList{{filter}}));
   for (const api::ListedAttachment& row : attachments)
     if (row.state != "gone") estate.attached.insert(row.global_id);
   view.now = {clock.wall_ms() / 1000, status.cluster.time_s, status.cluster.due_time_s};

@@ -20,7 +20,9 @@ struct View {
 };
 
 // `config`: instead of the stored one. Code::invalid: the stored policies have faults.
+// `called`: a text for care::find_entity(). The estate then may lack what does not concern that
+// entity, so it is not for a run, and does not tell which names are free.
 Task<Result<View>> look(api::AsyncClient& client, io::Clock& clock,
-                        std::optional<care::Config> config);
+                        std::optional<care::Config> config, std::string called = {});
 
 }  // namespace sp::keeper

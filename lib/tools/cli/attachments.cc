@@ -44,19 +44,18 @@ Status Reassignment::look_up(Remote& remote, bool perhaps_snapshots, bool shared
     SP_TRY(const bool is_away, is_in_other_member(remote, name));
     if (is_away) shared_elsewhere.insert(name);
   }
-  SP_TRY(const api::Value attached, remote.get("SpAttachmentsList"));
   SP_TRY(const api::Value services, remote.get("ServicesList"));
-  for (const api::Value& row : attached.elements()) {
-    // One that has gone, or is about to, would be given the volume anew.
-    const std::string client = row["client"].text_or_empty();
-    const std::string state = row["state"].text_or_empty();
-    const bool stays = state == "ready" || state == "requested";
-    const bool runs = services["clients"][client]["status"].text_or_empty() == "running";
-    if (!stays || row["rights"].text_or_empty() != "rw") continue;
-    const std::string volume = row["volume"].text_or_empty();
-    const std::string id = "~" + row["globalId"].text_or_empty();
-    for (const auto& name : names) {
-      if (volume != name && id != name) continue;
+  for (const auto& name : names) {
+    SP_TRY(const api::Value attached, remote.get_at_least("SpAttachmentsList", {.name = name}));
+    for (const api::Value& row : attached.elements()) {
+      // One that has gone, or is about to, would be given the volume anew.
+      const std::string client = row["client"].text_or_empty();
+      const std::string state = row["state"].text_or_empty();
+      const bool stays = state == "ready" || state == "requested";
+      const bool runs = services["clients"][client]["status"].text_or_empty() == "running";
+      if (!stays || row["rights"].text_or_empty() != "rw") continue;
+      if (row["volume"].text_or_empty() != name && "~" + row["globalId"].text_or_empty() != name)
+        continue;
       if (runs)
         writers[name].push_back(static_cast<ClientId>(row["client"].integer_or_zero()));
       else

@@ -65,8 +65,8 @@ Status check_holders(const api::Value& attached, const DetachWish& wish) {
 }  // namespace
 
 Status check_detach(Remote& remote, const Reassignment& asked, ClientId client) {
-  SP_TRY(const api::Value attached, remote.attachments());
   for (const std::string& name : asked.names) {
+    SP_TRY(const api::Value attached, remote.attachments(nullptr, {.name = name}));
     DetachWish wish{name, client};
     const char* const call = asked.snapshots.contains(name) ? "Snapshot/" : "Volume/";
     const auto found = remote.get(call + api::path_part(name));
@@ -79,7 +79,8 @@ Status check_detach(Remote& remote, const Reassignment& asked, ClientId client) 
     SP_CHECK(check_holders(attached, wish));
     if (wish.home.empty() || owner.empty() || owner == wish.home) continue;
     // While any member is down, `attached` has only the rows of this cluster.
-    SP_TRY(const api::Value there, remote.get("RemoteCommand/~" + owner + "/SpAttachmentsList"));
+    SP_TRY(const api::Value there,
+           remote.get_at_least("RemoteCommand/~" + owner + "/SpAttachmentsList", {.name = name}));
     SP_CHECK(check_holders(there, wish));
   }
   return {};

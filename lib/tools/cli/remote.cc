@@ -294,9 +294,9 @@ void Remote::turn_to_owner(const api::Value& row) {
   is_everywhere_ = false;
 }
 
-Result<api::Value> Remote::attachments(Status* lack) {
+Result<api::Value> Remote::attachments(Status* lack, const api::ListFilter& filter) {
   if (is_everywhere_ && member_.empty()) {
-    auto all = get("MultiCluster/SpAttachmentsList");
+    auto all = get_at_least("MultiCluster/SpAttachmentsList", filter);
     if (all.ok()) return all;
     // Code::failed: a member has given an answer that is not of the API.
     const bool lacks_member =
@@ -304,14 +304,16 @@ Result<api::Value> Remote::attachments(Status* lack) {
     if (!lacks_member && all.error().code() != Code::refused) return all;
     if (lacks_member && lack != nullptr) *lack = all.error();
   }
-  return get("SpAttachmentsList");
+  return get_at_least("SpAttachmentsList", filter);
 }
 
 Result<api::Value> Remote::attachments_of_owner(const api::Value& row) {
   Status lack;
-  auto all = attachments(&lack);
+  const api::ListFilter filter{.name = "~" + row["globalId"].text_or_empty()};
+  auto all = attachments(&lack, filter);
   if (lack.ok()) return all;
-  return get("RemoteCommand/~" + row["clusterId"].text_or_empty() + "/SpAttachmentsList");
+  return get_at_least("RemoteCommand/~" + row["clusterId"].text_or_empty() + "/SpAttachmentsList",
+                      filter);
 }
 
 std::string Remote::routed(const std::string& call) const {
@@ -372,6 +374,13 @@ Result<api::Value> Remote::get(const std::string& call, const std::vector<std::s
   return send(api::EncodedCall{.path = call, .json = encode(api::VolumesList{members, filter})});
 }
 
+Result<api::Value> Remote::get_at_least(const std::string& call, const api::ListFilter& filter,
+                                        const std::vector<std::string>& members) {
+  auto rows = get(call, members, filter);
+  if (rows.ok() || rows.error().code() != Code::invalid || filter == api::ListFilter()) return rows;
+  return get(call, members);
+}
+
 int Remote::print(const api::Value& data, const char* columns_text, bool upright,
                   const std::function<bool(const api::Value&)>& chosen) {
   if (output.format == Format::json && !chosen && data.array() == nullptr) {
@@ -416,11 +425,12 @@ int Remote::print(const api::Value& data, const char* columns_text, bool upright
 }
 
 int Remote::list(const std::string& call, const char* columns_text,
-                 const std::function<bool(const api::Value&)>& chosen) {
+                 const std::function<bool(const api::Value&)>& chosen,
+                 const api::ListFilter& filter) {
   std::vector<std::string> shown;
   if (output.format != Format::json)
     for (const auto& field : fields_of(columns_text)) shown.push_back(field.key);
-  const auto data = get(call, shown);
+  const auto data = get_at_least(call, filter, shown);
   return data.ok() ? print(*data, columns_text, false, chosen) : failed(data.error());
 }
 
@@ -457,7 +467,7 @@ int Remote::list_everywhere(const std::string& call, const char* columns_text,
 
 int Remote::list_named(const std::string& call, const char* columns_text, const std::string& name) {
   if (name.empty()) return list(call, columns_text);
-  const auto data = get(call);
+  const auto data = get_at_least(call, {.name = name});
   if (!data.ok()) return failed(data.error());
   const auto is_it = [&](const api::Value& row) {
     return row["name"].text_or_empty() == name || "~" + row["globalId"].text_or_empty() == name;

@@ -63,7 +63,7 @@ class Remote {
   void turn_to_owner(const api::Value& row);
   // SpAttachmentsList. After everywhere() that of all members, if they all answer. Otherwise that
   // of this cluster, and `lack` says why.
-  Result<api::Value> attachments(Status* lack = nullptr);
+  Result<api::Value> attachments(Status* lack = nullptr, const api::ListFilter& filter = {});
   const std::string& member() const { return member_; }  // of --in, or empty
   // Goes on through the socket of this node's management service, if there is one and the GET
   // `probe` finds no active service at the addresses of sp.toml.
@@ -75,12 +75,14 @@ class Remote {
 
   // Prints the objects of an answer: an array, an object of objects, or one object. `chosen`: those
   // to print, by members that have a column.
+  // `filter`: as of get_at_least().
   int list(const std::string& call, const char* columns,
-           const std::function<bool(const api::Value&)>& chosen = nullptr);
+           const std::function<bool(const api::Value&)>& chosen = nullptr,
+           const api::ListFilter& filter = {});
   // As list(), of all members, with the column IN in a system. If members are unreachable, it
   // prints the rows of the others and returns exit_unreachable.
-  int list_everywhere(const std::string& call, const char* columns,
-                      const char* more_in_system = "", const api::ListFilter& filter = {});
+  int list_everywhere(const std::string& call, const char* columns, const char* more_in_system = "",
+                      const api::ListFilter& filter = {});
   // Of a list, only the object of that name (all when it is empty); Code::not_found.
   int list_named(const std::string& call, const char* columns, const std::string& name);
   // The list that is a member of the answer.
@@ -116,6 +118,9 @@ class Remote {
   // `members`: as of api::Client::get.
   Result<api::Value> get(const std::string& call, const std::vector<std::string>& members = {},
                          const api::ListFilter& filter = {});
+  // The rows that fit, and perhaps others, because release 0.4.0 has no filters.
+  Result<api::Value> get_at_least(const std::string& call, const api::ListFilter& filter,
+                                  const std::vector<std::string>& members = {});
   // What `describe` shows, if it is as `json` asks for; else Code::exists.
   Result<api::Value> same_as(const std::string& describe, const std::string& json,
                              const Error& exists);

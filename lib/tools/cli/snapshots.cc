@@ -19,8 +19,13 @@ std::string call_of(const char* call, const std::string& name) {
 // A hold keeps retention away from a whole point, but each snapshot expires by its own date.
 Status clear_dates_of_point(Remote& remote, const api::Value& snapshot) {
   remote.turn_to_owner(snapshot);
+  api::ListFilter filter;
+  for (const char* const tag : {care::tag::entity, care::tag::slot})
+    if (const std::string value = snapshot["tags"][tag].text_or_empty(); !value.empty())
+      filter.tags[tag] = value;
   SP_TRY(const api::Value rows,
-         remote.get("SnapshotsList", {"globalId", "tags", "targetDeleteDate", "bound"}));
+         remote.get_at_least("SnapshotsList", filter,
+                             {"globalId", "tags", "targetDeleteDate", "bound"}));
   const auto is_of_point = [&snapshot](const api::Value& row) {
     return std::ranges::all_of(
         std::array{care::tag::entity, care::tag::slot, care::tag::time, care::tag::from},

@@ -49,6 +49,11 @@ class Cluster {
   Result<Answer> get(const std::string& path) {
     return api::decode_answer<Answer>({"GET", path}, send({path}, Rules::careful));
   }
+  template <class Answer, class Request, class = decltype(Request::call)>
+  Result<Answer> get(Request request) {
+    return api::decode_answer<Answer>(Request::call,
+                                      send(api::encode_call(std::move(request)), Rules::careful));
+  }
 
   Result<Row> volume(const std::string& id) { return find(api::NameKind::volume, id); }
   Result<Row> snapshot(const std::string& id) { return find(api::NameKind::snapshot, id); }

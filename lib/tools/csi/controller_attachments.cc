@@ -5,6 +5,7 @@
 #include <set>
 
 #include "api/calls/attachments.h"
+#include "api/calls/lists.h"
 #include "api/calls/volumes.h"
 #include "platform/base/reason.h"
 #include "platform/base/units.h"
@@ -36,10 +37,17 @@ Result<ClientId> client_of(const std::string& node) {
   return Error(Code::not_found, "'" + node + "' is not the number of a node or host");
 }
 
+Result<Attachments> attachments_of(Cluster& cluster, const std::string& id) {
+  SP_TRY(auto rows, cluster.get<Attachments>(api::SpAttachmentsList{{{.name = id}}}));
+  // Release 0.4.0 ignores the filter.
+  std::erase_if(rows, [&id](const AttachmentWithRights& row) { return row.volume != id; });
+  return rows;
+}
+
 bool has_other_rights(Cluster& cluster, const std::string& id, ClientId client, bool read_only) {
-  const auto all = cluster.get<Attachments>("SpAttachmentsList");
+  const auto all = attachments_of(cluster, id);
   return all.ok() && std::ranges::any_of(*all, [&](const AttachmentWithRights& row) {
-           return row.volume == id && row.client == client && (row.rights == "ro") != read_only;
+           return row.client == client && (row.rights == "ro") != read_only;
          });
 }
 
@@ -68,12 +76,6 @@ bool is_copy(const pb::Attach& request) {
 bool may_need_replay(const pb::Attach& request, const Row& volume) {
   return is_for_reading(request.capability()) && request.capability().has_mount() &&
          (is_copy(request) || volume.tags.contains(tag::source));
-}
-
-Result<Attachments> attachments_of(Cluster& cluster, const std::string& id) {
-  SP_TRY(auto rows, cluster.get<Attachments>("SpAttachmentsList"));
-  std::erase_if(rows, [&id](const AttachmentWithRights& row) { return row.volume != id; });
-  return rows;
 }
 
 bool is_noted_reader(const Row& volume, ClientId client) {

@@ -31,6 +31,10 @@ Result<keeper::View> Cluster::look(std::optional<care::Config> config) {
   return keeper::look(*this, *this, std::move(config)).take();
 }
 
+Result<keeper::View> Cluster::look_at(const std::string& called) {
+  return keeper::look(*this, *this, std::nullopt, called).take();
+}
+
 Result<Bucket> Cluster::read(const std::string& bucket) {
   SP_TRY(const api::Bucket seen, keeper::read_bucket(*this, bucket).take());
   return Bucket{seen.version, !seen.name.empty(), {seen.pairs.begin(), seen.pairs.end()}};

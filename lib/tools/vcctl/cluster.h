@@ -30,6 +30,7 @@ class Cluster : public api::AsyncClient, public keeper::Process {
   Result<api::Value> get(std::string path, std::vector<std::string> members = {});
   Status change(const cli::AnyCall& request);  // under locked(), it keeps the lock alive
   Result<keeper::View> look(std::optional<care::Config> config = std::nullopt);
+  Result<keeper::View> look_at(const std::string& called);  // see keeper::look(); empty: all
   Result<Bucket> read(const std::string& bucket);
   // Makes the bucket when there is none. Code::stale: it has changed since `seen` was read.
   Status write(const std::string& bucket, const Bucket& seen, const care::Tags& pairs);

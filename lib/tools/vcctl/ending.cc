@@ -10,7 +10,7 @@
 namespace sp::vcctl {
 
 Status end(Cluster& cluster, const Values& values) {
-  SP_TRY(const keeper::View view, cluster.look());
+  SP_TRY(const keeper::View view, cluster.look_at(values.entity));
   const care::Estate& estate = view.estate;
   if (!estate.delays_s.contains(values.site))
     return Error(Code::not_found,

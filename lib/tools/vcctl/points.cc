@@ -26,7 +26,7 @@ using keeper::Chosen;
 using keeper::Restorer;
 
 Result<Chosen> choose(Cluster& cluster, const Values& v, bool with_point = true) {
-  SP_TRY(keeper::View view, cluster.look());
+  SP_TRY(keeper::View view, cluster.look_at(v.entity));
   return keeper::choose(std::move(view), v.entity,
                         with_point ? std::optional(v.point) : std::nullopt);
 }
@@ -281,8 +281,8 @@ Status clone(Cluster& cluster, const Values& v) {
     told.names.push_back((name.empty() ? std::string(snapshot.tag(care::tag::volume)) : name) +
                          v.suffix);
     SP_CHECK(cli::checked_name(api::NameKind::volume, told.names.back()));
-    SP_CHECK(
-        keeper::check_name_free(chosen.view.estate, told.names.back(), "give another --suffix"));
+    SP_TRY(const keeper::View namesakes, cluster.look_at(told.names.back()));
+    SP_CHECK(keeper::check_name_free(namesakes.estate, told.names.back(), "give another --suffix"));
   }
   if (const std::string why = care::unfrozen_reason_of(point); !why.empty())
     warn(care::unfrozen_warning(why));

@@ -138,7 +138,7 @@ Status run(Cluster& cluster, const Values& v) {
 }
 
 Status plan(Cluster& cluster, const Values& v) {
-  SP_TRY(keeper::View view, cluster.look());
+  SP_TRY(keeper::View view, cluster.look_at(v.entity));
   care::Estate& estate = view.estate;
   std::string chosen;
   if (!v.entity.empty()) {
@@ -177,6 +177,11 @@ Status plan(Cluster& cluster, const Values& v) {
   for (const care::Problem& problem : care::problems_of(estate))
     if (chosen.empty() || problem.entity == chosen)
       warn(care::shown_entity(estate, problem.entity) + ": " + problem.text);
+  // The brake is of the whole cluster, which is read only if this entity bears on it.
+  if (!chosen.empty() && care::plan_pruning(estate, view.now).unusual != 0) {
+    SP_TRY(view, cluster.look());
+    care::assume_taken(estate, view.now.host_s);
+  }
   if (care::plan_pruning(estate, view.now).braked)
     warn("far more points would go than usual: only 'sp-vcctl run --yes' deletes any");
   return {};

@@ -157,7 +157,7 @@ Status tell_last_run(Cluster& cluster, const keeper::View& view) {
 }  // namespace
 
 Status status(Cluster& cluster, const Values& v) {
-  SP_TRY(const keeper::View view, cluster.look());
+  SP_TRY(const keeper::View view, cluster.look_at(v.entity));
   std::string chosen;
   if (!v.entity.empty()) {
     SP_TRY(chosen, care::find_entity(view.estate, v.entity));

@@ -17,7 +17,7 @@ constexpr std::chrono::milliseconds moment_patience = std::chrono::seconds(5);
 
 Result<api::Value> ExportMoment::row_to_read(const api::Value& row) {
   const std::string id = row["globalId"].text_or_empty();
-  SP_TRY(const api::Value attachments, remote_.attachments());
+  SP_TRY(const api::Value attachments, remote_.attachments(nullptr, {.name = "~" + id}));
   const auto is_writer = [&id](const api::Value& attachment) {
     return attachment["globalId"].text_or_empty() == id &&
            attachment["rights"].text_or_empty() == "rw";

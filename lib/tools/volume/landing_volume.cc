@@ -35,7 +35,7 @@ Result<uint64_t> LandingVolume::land(const Head& head) {
   // had not noted comes once more, and then the volume goes.
   if (taken && there.is_null())
     return Error(Code::exists, fmt::format("snapshot '{}' exists already", values_.snapshot));
-  SP_TRY(const api::Value rows, remote_.get("SnapshotsList", snapshot_members()));
+  SP_TRY(const api::Value rows, rows_for_identity(remote_, head.base));
   SP_TRY(Landing landing, replicate::land(head, values_.snapshot, there, rows));
   id_ = "~" + there["globalId"].text_or_empty();
   // Nothing has arrived in it, and it may have lost the end of its base.

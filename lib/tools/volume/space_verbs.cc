@@ -30,15 +30,19 @@ void add_snapshot_space(Options& options, Remote& remote, SpaceValues& v) {
   space.optional_argument("VOLUME", v.name,
                           "Show only the snapshots of the volume with this name.");
   space.run([&remote, &v] {
+    Result<api::Value> volume = api::Value();
+    if (!v.name.empty()) volume = remote.get("Volume/" + api::path_part(v.name));
     bool found = false;
-    const int code = remote.list("SnapshotsSpace", columns::snapshot_space, [&](const auto& row) {
+    const auto is_chosen = [&](const api::Value& row) {
       const bool is_of = v.name.empty() || row["onVolume"].text_or_empty() == v.name;
       found = found || is_of;
       return is_of;
-    });
+    };
+    // Snapshots can outlive their volume.
+    const int code = remote.list("SnapshotsSpace", columns::snapshot_space, is_chosen,
+                                 {.taken_of = volume.ok() ? v.name : ""});
     if (v.name.empty()) return of_one_member(remote, code);
     if (code != exit_done || found) return code;
-    const auto volume = remote.get("Volume/" + api::path_part(v.name));
     return volume.ok() ? exit_done : remote.failed(volume.error());
   });
 }

@@ -29,10 +29,11 @@ Result<Plan> plan(cli::Remote& remote, const StreamValues& v) {
     return plan;
   }
   SP_TRY(const Token token, Token::parse(v.token));
-  SP_TRY(const api::Value rows, remote.get("SnapshotsList", snapshot_members()));
+  SP_TRY(const api::Value rows, rows_for_identity(remote, token.snapshot));
   SP_TRY(plan.snapshot, with_identity(rows, token.snapshot, "the snapshot of the token"));
   if (!token.base.empty()) {
-    SP_TRY(plan.base, with_identity(rows, token.base, "the snapshot that it was to differ from"));
+    SP_TRY(const api::Value bases, rows_for_identity(remote, token.base));
+    SP_TRY(plan.base, with_identity(bases, token.base, "the snapshot that it was to differ from"));
   }
   plan.start = token.offset;
   return plan;

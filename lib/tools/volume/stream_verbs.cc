@@ -4,6 +4,7 @@
 
 #include "backup/stream/fd_stream_linux.h"
 #include "backup/stream/stream_reader.h"
+#include "backup/volumecare/site_config.h"
 #include "platform/base/units.h"
 #include "platform/io/linux/real_host.h"
 #include "tools/cli/exit_code.h"
@@ -63,6 +64,17 @@ Result<Snapshot> find_snapshot(cli::Remote& remote, const std::string& name, boo
     row = remote.get("Volume/" + part);
   if (!row.ok()) return std::move(row).error();
   return snapshot_of(row->elements().empty() ? *row : row->elements().front());
+}
+
+Result<api::Value> rows_for_identity(cli::Remote& remote, const std::string& identity) {
+  api::Value::Array all;
+  if (identity.empty()) return api::Value(std::move(all));
+  for (const api::ListFilter& filter : {api::ListFilter{.name = "~" + api::global_id_of(identity)},
+                                        api::ListFilter{.tags = {{origin_tag, identity}}}}) {
+    SP_TRY(const api::Value rows, remote.get_at_least("SnapshotsList", filter, snapshot_members()));
+    all.insert(all.end(), rows.elements().begin(), rows.elements().end());
+  }
+  return api::Value(std::move(all));
 }
 
 void add_stream_verbs(cli::Options& options, cli::Remote& remote, StreamValues& v) {

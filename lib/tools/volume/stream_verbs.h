@@ -20,6 +20,8 @@ void add_stream_verbs(cli::Options& options, cli::Remote& remote, StreamValues& 
 
 // A snapshot, or also a volume as it is now.
 Result<Snapshot> find_snapshot(cli::Remote& remote, const std::string& name, bool or_volume);
+// Rows for with_identity(). They include all snapshots with this identity; none for an empty one.
+Result<api::Value> rows_for_identity(cli::Remote& remote, const std::string& identity);
 
 int diff(cli::Remote& remote, const StreamValues& values);     // snap_diff.cc
 int send(cli::Remote& remote, const StreamValues& values);     // stream_send.cc
