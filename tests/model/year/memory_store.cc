@@ -39,8 +39,8 @@ Task<Result<std::string>> MemoryStore::get(std::string folder, stores::Names nam
   for (const std::string& name : names) {
     SP_CO_TRY(const std::string content, content_of(folder + name));
     all += content;
+    if (name.ends_with(".zst")) ++downloaded_parts;
   }
-  downloaded_bytes += std::min(all.size(), bytes_max);
   co_return all.substr(0, bytes_max);
 }
 
@@ -48,7 +48,6 @@ Task<Result<std::string>> MemoryStore::get_range(std::string path, uint64_t offs
   SP_AWAIT_CHECK(step());
   SP_CO_TRY(std::string content, content_of(path));
   content = content.substr(std::min<size_t>(offset, content.size()), size);
-  downloaded_bytes += content.size();
   co_return content;
 }
 

@@ -30,7 +30,7 @@ class MemoryStore final : public stores::ObjectStore {
   std::map<std::string, Stored> objects;
   Faults faults;
   int64_t archived_before_s = 0;  // older objects are listed, and cannot be read
-  uint64_t downloaded_bytes = 0;
+  uint64_t downloaded_parts = 0;
   uint64_t steps = 0;  // each operation has one before its effect, and a change one after it
 
  private:

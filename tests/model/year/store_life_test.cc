@@ -60,13 +60,13 @@ TEST_CASE("a fetch from a store that is killed at any step gives no name to half
 TEST_CASE("a fetch from a store builds on what the cluster has, and expires after a week") {
   Shop shop;
   shop.add_chain(3);
-  std::vector<uint64_t> steps;
+  std::vector<uint64_t> parts;
   for (const ListedPoint& point : shop.backups.listed()) {
-    const uint64_t before = shop.backups.store.steps;
+    const uint64_t before = shop.backups.store.downloaded_parts;
     CHECK((*shop.backups.fetch(shop.rome, point.id, false) == point.contents));
-    steps.push_back(shop.backups.store.steps - before);
+    parts.push_back(shop.backups.store.downloaded_parts - before);
   }
-  CHECK_LT(steps[1], steps[0]);
+  CHECK_LT(parts[1], parts[0]);
   shop.pass(days(8));
   Shop::run_care(shop.rome);
   CHECK(shop.rome.look()->estate.points.empty());
