@@ -13,6 +13,7 @@
 #include "cluster/map/map.h"
 #include "cluster/member/member.h"
 #include "mgmt/planning/split_plan.h"
+#include "mgmt/planning/volume_index.h"
 
 namespace sp::mgmt {
 

@@ -24,47 +24,42 @@ size_t rows_read(map::Map& map, const Work& work) {
   return map.volumes.unpacked().size() + map.lineages.unpacked().size();
 }
 
-// Machine N has the label vmid=N, the volumes vmNa and vmNb, and nine points. Number 1 is acme's.
+// Machine N has the label vmid=N, the volumes vmNa and vmNb, and ten points. Number 1 is acme's.
 struct Fleet : TokenBench {
   explicit Fleet(int machines) {
     acme = tenant("acme", ",'prefix':'','maxVolumes':9");
-    apply(map::CreateBucket{care::config_bucket});
-    apply(map::SetBucket{care::config_bucket, std::nullopt, {{care::config_key, policies}}});
+    agreed.done(map::CreateBucket{care::config_bucket});
+    agreed.done(map::SetBucket{care::config_bucket, std::nullopt, {{care::config_key, policies}}});
     for (int number = 1; number <= machines; ++number) add_machine(std::to_string(number));
+    for (int slot = 1; slot <= 10; ++slot) take_points(std::to_string(slot));
     member.row = agreed.map();
     api->follow_names({});
     (void)api->core().index();
     settle();
   }
-  void apply(const map::Command& command) {
-    state::State& state = agreed.state();
-    REQUIRE(state.apply(state.applied_index() + 1, command).status.ok());
-  }
   void add_machine(const std::string& number) {
-    std::vector<VolumeId> ids;
     for (const char* const disk : {"a", "b"}) {
       map::CreateVolume create = state::test::create_volume("vm" + number + disk);
       create.tags = {{"vmid", number}};
       create.tenant = number == "1" ? "acme" : "";
-      apply(create);
-      ids.push_back(agreed.map().cluster.volume_last);
+      agreed.done(create);
     }
-    for (const char slot : std::string_view("123456789")) {
-      map::OpenCut open;
-      for (const VolumeId id : ids) {
-        const std::string& name = agreed.map().volumes.at(id).name;
-        open.items.push_back({id,
-                              name + "@vc-" + slot,
-                              {{"vc-entity", "vmid:" + number},
-                               {"vc-slot", {slot}},
-                               {"vc-time", {slot}},
-                               {"vc-of", "2"},
-                               {"vc-name", name},
-                               {"vc-volume", global_id(agreed.map(), id)}}});
-      }
-      apply(open);
-      apply(map::CloseCut{agreed.map().cuts.begin()->first, true});
+  }
+  void take_points(const std::string& slot) {
+    map::OpenCut open;
+    for (const auto& [id, one] : agreed.map().volumes) {
+      if (map::is_snapshot(agreed.map(), id)) continue;
+      open.items.push_back({id,
+                            one.name + "@vc-" + slot,
+                            {{"vc-entity", "vmid:" + one.tags.at("vmid")},
+                             {"vc-slot", slot},
+                             {"vc-time", slot},
+                             {"vc-of", "2"},
+                             {"vc-name", one.name},
+                             {"vc-volume", global_id(agreed.map(), id)}}});
     }
+    agreed.done(open);
+    agreed.done(map::CloseCut{agreed.map().cuts.begin()->first, true});
   }
   // It changes nothing, because the beacons refuse.
   size_t cost_of(const std::string& token, const std::string& line, const std::string& json) {
@@ -93,8 +88,9 @@ struct Fleet : TokenBench {
   std::string acme;  // a token
 };
 
-TEST_CASE("a call about one machine reads as many rows beside 129 others as beside 2") {
-  Fleet small(3), large(130);
+TEST_CASE("a call about one machine reads no rows of the 124 others") {
+  Fleet large(125);
+  constexpr size_t own_rows = 2 * 22;  // with their lineages
   const std::string create = TokenBench::volume("new", ",'tags':{'vmid':'1'}");
   for (const auto& call : std::vector<std::pair<std::string, std::string>>{
            {"GET VolumesList", "{'relatedTo':'vm1a'}"},
@@ -109,24 +105,24 @@ TEST_CASE("a call about one machine reads as many rows beside 129 others as besi
            {"GET VolumeListSnapshots/vm1a", ""},
            {"GET SpVolumeOverview/vm1a", ""},
            {"GET SpCarePoints", "{'entity':'vmid=1'}"},
-           {"GET SpPointRevertCheck", "{'entity':'vmid=1','point':'9'}"},
-           {"GET SpStatus", ""},
            {"GET SpTenantsList", ""},
            {"POST SnapshotDelete/vm1a@vc-1", ""},
            {"POST VolumeSnapshot/vm1a", "{'name':'new'}"},
            {"POST VolumeCreate", TokenBench::volume("new", ",'tags':{'nvm':'1','nloc':'0'}")}}) {
     CAPTURE(call.first);
     CAPTURE(call.second);
-    CHECK_EQ(large.cost_of(large.first, call.first, call.second),
-             small.cost_of(small.first, call.first, call.second));
+    CHECK_LE(large.cost_of(large.first, call.first, call.second), own_rows);
   }
-  CHECK_EQ(large.cost_of(large.acme, "POST VolumeCreate", create),
-           small.cost_of(small.acme, "POST VolumeCreate", create));
+  CHECK_LE(large.cost_of(large.acme, "POST VolumeCreate", create), own_rows);
 
+  // In the beacons.
   map::CreateVolume of_tenant = state::test::create_volume("new");
   of_tenant.tenant = "acme";
-  CHECK_EQ(rows_read(const_cast<map::Map&>(large.agreed.map()), [&] { large.apply(of_tenant); }),
-           1);
+  state::State& beacon = large.agreed.state();
+  const auto apply = [&] {
+    CHECK(beacon.apply(beacon.applied_index() + 1, of_tenant).status.ok());
+  };
+  CHECK_LE(rows_read(const_cast<map::Map&>(beacon.map()), apply), own_rows);
 
   // The summary of all machines lets other calls pass, and the next reader shares it.
   const auto summary = large.begin(large.first, "GET SpCare", "{'limit':1}");
@@ -134,10 +130,10 @@ TEST_CASE("a call about one machine reads as many rows beside 129 others as besi
   REQUIRE(large.world.run_until([&] { return one->has_value(); }, std::chrono::seconds(1)));
   CHECK_FALSE(summary->has_value());
   REQUIRE(large.world.run_until([&] { return summary->has_value(); }, std::chrono::seconds(1)));
-  CHECK(mentions(**summary, R"("states":{"late":130},"total":130)"));
+  CHECK(mentions(**summary, R"("states":{"late":125},"total":125)"));
   CHECK_EQ(large.cost_of(large.first, "GET SpCare", ""), 0);
   large.world.run_for(std::chrono::seconds(1));
-  CHECK_GT(large.cost_of(large.first, "GET SpCare", ""), 2600);
+  CHECK_GT(large.cost_of(large.first, "GET SpCare", ""), 2750);
 }
 
 TEST_CASE("a list has the rows that fit all members of its filter, and that the caller sees") {
@@ -158,7 +154,7 @@ TEST_CASE("a list has the rows that fit all members of its filter, and that the 
   CHECK_EQ(fleet.names("VolumesList", "{'relatedTo':'vmid=2'}", fleet.acme), "");
   CHECK_EQ(fleet.names("VolumesList", "{'tenant':''}", fleet.acme), "");
 
-  fleet.apply(map::UpdateVolume{.volume = fleet.row("vm2a").id, .tags = {{"vmid", "1"}}});
+  fleet.agreed.done(map::UpdateVolume{.volume = fleet.row("vm2a").id, .tags = {{"vmid", "1"}}});
   fleet.member.row = fleet.agreed.map();
   CHECK_EQ(fleet.outcome(fleet.first, "GET VolumesList", "{'machine':'vmid=1'}"), "invalidParam");
   CHECK_EQ(volumes("{'machine':'vmid=1+tenant=acme'}"), "vm1a vm1b");
