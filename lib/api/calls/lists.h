@@ -3,6 +3,7 @@
 // list never looks like a list of deleted volumes.
 #pragma once
 #include "api/call.h"
+#include "api/calls/list_filter.h"
 #include "cluster/map/io_limits.h"
 
 namespace sp::api {
@@ -50,7 +51,11 @@ struct VolumesList {
                                  needs(Role::viewer, Scope::tenants_and_hosts), lists_all_members};
   using Answer = std::vector<ListedVolume>;
   std::vector<std::string> members{};  // of each row; empty: all
-  void fields(Schema& v) { v("members", members, as::optional | as::texts(listed_members_max)); }
+  ListFilter filter{};
+  void fields(Schema& v) {
+    v("members", members, as::optional | as::texts(listed_members_max));
+    filter.fields(v);
+  }
 };
 
 struct SnapshotsList {
@@ -58,7 +63,35 @@ struct SnapshotsList {
                                  needs(Role::viewer, Scope::tenants_and_hosts), lists_all_members};
   using Answer = std::vector<ListedVolume>;
   std::vector<std::string> members{};  // of each row; empty: all
-  void fields(Schema& v) { v("members", members, as::optional | as::texts(listed_members_max)); }
+  ListFilter filter{};
+  void fields(Schema& v) {
+    v("members", members, as::optional | as::texts(listed_members_max));
+    filter.fields(v);
+  }
+};
+
+struct VolumesGetStatus : LenientFilter {
+  static constexpr CallInfo call{"GET", "VolumesGetStatus",
+                                 "Report the state of all volumes and snapshots.",
+                                 needs(Role::viewer, Scope::tenants), lists_all_members};
+};
+
+struct VolumesGetStatusQuick : LenientFilter {
+  static constexpr CallInfo call{"GET", "VolumesGetStatusQuick",
+                                 "Like VolumesGetStatus, but without the stored sizes.",
+                                 needs(Role::viewer, Scope::tenants), lists_all_members};
+};
+
+struct VolumesSpace : LenientFilter {
+  static constexpr CallInfo call{"GET", "VolumesSpace",
+                                 "List the volumes with the space that they use.",
+                                 needs(Role::viewer, Scope::tenants), lists_all_members};
+};
+
+struct SnapshotsSpace : LenientFilter {
+  static constexpr CallInfo call{"GET", "SnapshotsSpace",
+                                 "List the snapshots with the space that they use.",
+                                 needs(Role::viewer, Scope::tenants), lists_all_members};
 };
 
 struct LocatedVolume {
@@ -101,7 +134,8 @@ struct SpAttachmentsList {
       "List the attachments with their state, device, generation, target service and export.",
       needs(Role::viewer, Scope::tenants_and_hosts), lists_all_members};
   using Answer = std::vector<ListedAttachment>;
-  void fields(Schema& v) { v.allow_unknown(); }
+  LenientFilter filter{};  // of their volumes and snapshots
+  void fields(Schema& v) { filter.fields(v); }
 };
 
 struct ListedMove {

@@ -34,11 +34,13 @@ Task<Result<std::string>> MemoryStore::get(std::string folder, stores::Names nam
                                            size_t bytes_max) {
   SP_AWAIT_CHECK(step());
   std::string all;
-  for (auto name = names.rbegin(); name != names.rend(); ++name) {
-    SP_CO_TRY(const std::string content, content_of(folder + *name));
+  std::ranges::sort(names, stores::comes_first_in_get);
+  if (faults.joins_backwards) std::ranges::reverse(names);
+  for (const std::string& name : names) {
+    SP_CO_TRY(const std::string content, content_of(folder + name));
     all += content;
+    if (name.ends_with(".zst")) ++downloaded_parts;
   }
-  downloaded_bytes += std::min(all.size(), bytes_max);
   co_return all.substr(0, bytes_max);
 }
 
@@ -46,7 +48,6 @@ Task<Result<std::string>> MemoryStore::get_range(std::string path, uint64_t offs
   SP_AWAIT_CHECK(step());
   SP_CO_TRY(std::string content, content_of(path));
   content = content.substr(std::min<size_t>(offset, content.size()), size);
-  downloaded_bytes += content.size();
   co_return content;
 }
 
