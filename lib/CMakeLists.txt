@@ -91,7 +91,7 @@ sp_module(health USES api disk LIBRARIES nvme Threads::Threads APART nvme_pages.
 
 sp_module(backup/stream USES api client)
 add_compile_options(${sp_coroutine_options}) # for the modules below this line
-sp_module(backup/volumecare USES api)
+sp_module(backup/volumecare USES audit)
 sp_module(backup/sites USES stream volumecare)
 sp_module(backup/stores USES sites LIBRARIES zstd)
 
@@ -130,7 +130,7 @@ sp_module(tools/replicate USES cli sites LIBRARIES Threads::Threads)
 sp_module(tools/vcctl USES replicate)
 sp_module(tools/dr USES vcctl replicate)
 sp_module(tools/backup USES vcctl replicate stores attach)
-sp_module(tools/usage USES cli LIBRARIES cpp-httplib Threads::Threads)
+sp_module(tools/usage USES cli audit LIBRARIES cpp-httplib Threads::Threads)
 sp_module(tools/check USES dr usage)
 sp_module(tools/stats USES check health LIBRARIES cpp-httplib Threads::Threads)
 sp_module(tools/compat USES cli)

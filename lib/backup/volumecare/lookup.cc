@@ -5,15 +5,18 @@
 #include <algorithm>
 #include <optional>
 
+#include "audit/moment.h"
 #include "backup/volumecare/sections.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/planted.h"
+#include "platform/base/units.h"
 
 namespace sp::care {
 
 namespace {
 
 constexpr size_t choices_told_max = 20;
+constexpr std::string_view before_prefix = "before:";
 
 bool is_volume_called(const Row& volume, std::string_view text) {
   return !text.empty() && (volume.name == text || "~" + volume.global_id == text);
@@ -160,10 +163,20 @@ class PointSearch {
       : estate_(estate), entity_(entity), word_(text), shown_(shown_entity(estate, entity)) {
     // A time has colons as well, behind its 'T'.
     const size_t colon = text.find(':');
-    const bool is_time = text.ends_with('Z') && std::ranges::count(text, ':') == 2;
-    if (colon != std::string_view::npos && !is_time) {
+    const bool is_time =
+        text.ends_with('Z') && std::ranges::count(text, ':') == 2 && !is_before_time(text);
+    const bool names_site =
+        text.starts_with(before_prefix)
+            ? std::ranges::any_of(estate.points,
+                                  [](const auto& series) { return series.first.site == "before"; })
+            : colon != std::string_view::npos && !is_time;
+    if (names_site) {
       site_ = text.substr(0, colon);
       word_ = text.substr(colon + 1);
+    }
+    if (word_.starts_with(before_prefix)) {
+      before_ = word_.substr(before_prefix.size());
+      word_ = "latest";
     }
     if (const auto at = estate.entities.find(entity); at != estate.entities.end())
       alive_ = &at->second;
@@ -199,6 +212,12 @@ class PointSearch {
 
   Result<const Point*> latest() const {
     SP_TRY(std::vector<const Point*> points, of_the_machine());
+    if (before_) {
+      SP_TRY(const int64_t limit_s, time_before());
+      std::erase_if(points, [limit_s](const Point* point) { return point->time_s >= limit_s; });
+      // After a clock was set back, the highest serial may be of a point that is too new.
+      std::ranges::stable_sort(points, std::greater(), &Point::time_s);
+    }
     const Point* found = latest_among(points);
     // A volume that has joined from another machine does not make that one's points its own.
     std::erase_if(points, [this](const Point* point) {
@@ -242,6 +261,20 @@ class PointSearch {
   }
 
  private:
+  Result<int64_t> time_before() const {
+    std::optional<int64_t> of_slot;
+    for (const Point* const point : points_)
+      if (point->slot == *before_) of_slot = std::min(point->time_s, of_slot.value_or(INT64_MAX));
+    if (of_slot) return *of_slot;
+    // A time such as "2h" would mean another point whenever a command is repeated.
+    const auto time_ms = audit::parse_moment(*before_, 0);
+    if (time_ms.ok() && !parse_duration(*before_).ok()) return *time_ms / 1000;
+    return Error(Code::invalid,
+                 fmt::format("{} is no time, and no slot of {}: write before:2026-03-01T14:30 for "
+                             "UTC, or before:2026-03-01T14:30+01:00",
+                             in_quotes(*before_), shown_));
+  }
+
   // Any sender can claim that its point is of a machine of this cluster.
   bool follows_a_move(const Point& received, const Point& own) const {
     if (alive_ == nullptr) return own.has_tag(tag::retired);
@@ -330,14 +363,15 @@ class PointSearch {
   }
 
   Error none() const {
-    return {Code::not_found, fmt::format("{0} has no point {1}: 'sp-vcctl status {0}' lists them",
-                                         shown_, in_quotes(word_))};
+    return {Code::not_found,
+            fmt::format("{0} has no point {1}: 'sp-vcctl status {0}' lists them", shown_,
+                        before_ ? "before " + in_quotes(*before_) : in_quotes(word_))};
   }
 
   const Estate& estate_;
   const std::string& entity_;
   std::string_view word_;
-  std::optional<std::string_view> site_;
+  std::optional<std::string_view> site_, before_;
   std::string_view former_;  // the volume that was named, unless it is here
   std::string shown_;
   const Entity* alive_ = nullptr;
@@ -392,6 +426,17 @@ Result<std::vector<const Point*>> find_points(const Estate& estate, const std::s
   if (search.word() == "all") return search.of_the_machine();
   SP_TRY(const Point* const point, search.word() == "latest" ? search.latest() : search.named());
   return std::vector{point};
+}
+
+bool is_before_time(std::string_view text) {
+  return text.starts_with(before_prefix) ||
+         text.substr(text.find(':') + 1).starts_with(before_prefix);
+}
+
+Status check_fit_to_delete(std::string_view text) {
+  if (!is_before_time(text)) return {};
+  return Error(Code::invalid,
+               "'before:' does not choose a point to delete: give the slot of each point");
 }
 
 bool names_a_volume(std::string_view called) {

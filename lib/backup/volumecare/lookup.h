@@ -14,7 +14,8 @@ namespace sp::care {
 Result<std::string> find_entity(const Estate& estate, std::string_view text);
 
 // `text`: a time as time_text() has it, a slot, or "latest": the newest whole point of the machine,
-// whichever site took it. "SITE:" in front chooses among those that came from that site.
+// whichever site took it. "before:" with a slot or any time of RFC 3339 is the newest such point
+// that is older. "SITE:" in front chooses among those that came from that site.
 // `called`: what find_entity() was given. A volume there chooses among machines of one name.
 // Code::not_found; Code::invalid when several fit.
 Result<const Point*> find_point(const Estate& estate, const std::string& entity,
@@ -22,6 +23,10 @@ Result<const Point*> find_point(const Estate& estate, const std::string& entity,
 // As find_point(); "all" is every point of the machine that "latest" is of.
 Result<std::vector<const Point*>> find_points(const Estate& estate, const std::string& entity,
                                               std::string_view text, std::string_view called);
+
+bool is_before_time(std::string_view text);  // the point is named by "before:"
+// Code::invalid for "before:", which would mean another point at each repetition.
+Status check_fit_to_delete(std::string_view text);
 
 // Whether what find_entity() was given is a volume, and not a machine.
 bool names_a_volume(std::string_view called);

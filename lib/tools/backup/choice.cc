@@ -6,6 +6,7 @@
 #include "backup/sites/link.h"
 #include "backup/stores/in_use.h"
 #include "backup/volumecare/freezing.h"
+#include "backup/volumecare/lookup.h"
 
 namespace sp::backup {
 
@@ -24,6 +25,15 @@ Status check_one_cluster(const stores::Catalogue& catalogue, const StoredPoint& 
   for (const auto& [cluster, slot] : newest)
     text += fmt::format("\n  --cluster {}  (its latest point is {})", cluster, slot);
   return Error(Code::invalid, text);
+}
+
+// No point of its machine that can be read was stored between the two.
+bool is_next_after(const stores::Catalogue& catalogue, const StoredPoint& point, uint64_t serial) {
+  return std::ranges::none_of(catalogue.points(), [&](const StoredPoint& other) {
+    return other.index == point.index && other.name.entity == point.name.entity &&
+           other.name.key != point.name.key && other.name.serial > point.name.serial &&
+           other.name.serial < serial;
+  });
 }
 
 }  // namespace
@@ -55,24 +65,26 @@ Result<const StoredPoint*> point_meant(Session& session, stores::Catalogue& cata
   SP_CHECK(session.wait(catalogue.read({values.cluster, values.entity})));
   const bool wants_latest = values.point.empty() || values.point == "latest";
   const auto found = catalogue.find(values.entity, wants_latest ? "latest" : values.point);
-  // An older point must not pass for the latest one.
+  const bool wants_newest = wants_latest || care::is_before_time(values.point);
+  // An older point must not pass for the newest one.
   for (const stores::Catalogue::Unreadable& one : catalogue.unreadable()) {
     if (!found.ok() && stores::is_withheld(one.why) && one.name.slot != values.point &&
-        !wants_latest)
+        !wants_newest)
       continue;
     if (!found.ok())
       return Error(one.why.code(),
                    fmt::format("{}; {}", found.error().message(), one.why.message()));
     const StoredPoint& point = *found->front();
-    if (wants_latest && one.name.entity == point.name.entity &&
-        (one.name.serial > point.name.serial ||
-         (one.index != point.index && !stores::is_withheld(one.why))))
+    const bool may_be_meant = one.name.serial > point.name.serial &&
+                              (wants_latest || is_next_after(catalogue, point, one.name.serial));
+    if (wants_newest && one.name.entity == point.name.entity &&
+        (may_be_meant || (one.index != point.index && !stores::is_withheld(one.why))))
       return Error(one.why.code(),
                    fmt::format("{}; the newest point that can be read is {}: name it",
                                one.why.message(), point.slot()));
   }
   if (!found.ok()) return found.error();
-  if (wants_latest && found->front()->index->cluster() != own)
+  if (wants_newest && found->front()->index->cluster() != own)
     SP_CHECK(check_one_cluster(catalogue, *found->front()));
   if (const std::string why = unfrozen_reason_of(*found->front()); !why.empty())
     fmt::print(stderr, "sp-backup: {}\n", sites::printable(care::unfrozen_warning(why)));

@@ -1,6 +1,9 @@
 // Names that come again, and volumes that change their names: whose points are whose.
+#include <random>
+
 #include "backup/volumecare/coverage.h"
 #include "backup/volumecare/lookup.h"
+#include "backup/volumecare/times.h"
 #include "model/care/shelf.h"
 
 namespace sp::care {
@@ -55,6 +58,45 @@ TEST_CASE("a machine with the number of a deleted one displaces none of its poin
   shelf.run(epoch + 31 * day);
   CHECK(snapshots_of(shelf, "old") == 0);
   CHECK(snapshots_of(shelf, "new") == 3);
+}
+
+TEST_CASE("before:TIME is the newest older point of the machine, whatever the clock has done") {
+  std::mt19937 random(7);
+  for (int round = 0; round < 20; ++round) {
+    Shelf shelf(gold_for_all);
+    shelf.add_volume("old", {{"vmid", "100"}});
+    shelf.take_due(epoch - hour);
+    shelf.volumes.clear();
+    shelf.add_volume("db", {{"vmid", "100"}});
+    for (int n = 0; n < 8; ++n) shelf.take_due(epoch + static_cast<int64_t>(random() % 30) * hour);
+    std::map<int64_t, const Row*> by_time;
+    for (const Row& row : shelf.snapshots)
+      if (row.tag(tag::name) == "db") by_time[row.created_s] = &row;
+    std::string earlier = "has no point before";
+    for (const auto& [time_s, row] : by_time) {
+      for (const std::string& limit : {time_text(time_s), std::string(row->tag(tag::slot))})
+        CHECK(found_by(shelf, "vmid=100", "before:" + limit).find(earlier) != std::string::npos);
+      earlier = row->name;
+      CHECK(found_by(shelf, "vmid=100", "before:" + time_text(time_s + 1)) == earlier);
+    }
+  }
+}
+
+TEST_CASE("before:TIME takes zones and sites, and no time that moves") {
+  Shelf shelf(gold_for_all);
+  receive_of(shelf, "rome", "v", 0, epoch);  // 2023-11-14T22:13:20Z
+  for (const char* text : {"before:2023-11-15", "before:2023-11-14T22:14", "rome:before:2024-01-01",
+                           "before:2023-11-14T23:14+01:00"})
+    CHECK(found_by(shelf, "v", text) == "rome:v");
+  for (const char* text : {"before:2023-11-14T23:13+01:00", "oslo:before:2024-01-01"})
+    CHECK(found_by(shelf, "v", text).find("has no point before") != std::string::npos);
+  for (const char* text : {"before:", "before:2h", "before:2023-02-30", "before:latest"})
+    CHECK(found_by(shelf, "v", text).find("is no time") != std::string::npos);
+  CHECK(found_by(shelf, "v", "rome:before:20240101T0000Z").find("no slot") != std::string::npos);
+  CHECK_FALSE(check_fit_to_delete("rome:before:2024-01-01").ok());
+  CHECK(check_fit_to_delete("rome:2023-11-14T22:13:20Z").ok());
+  receive_of(shelf, "before", "w", 0, epoch);
+  CHECK(found_by(shelf, "w", "before:latest") == "before:w");
 }
 
 TEST_CASE("the parts of a machine that come together from two clusters keep the points of both") {
