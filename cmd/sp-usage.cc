@@ -1,6 +1,6 @@
-// sp-usage: space and operations of a day or a month, from the series of minutes.
-//   sp-usage [volumes | tenants | tag KEY | templates] [--day DAY | --month MONTH] [--csv | --json]
-//            [--with FILE]...
+// sp-usage: space and operations of a period, from the series of minutes.
+//   sp-usage [volumes | tenants | tag KEY | templates] [--by-tenant] [--csv | --json]
+//            [--day DAY | --month MONTH | --from TIME [--to TIME]] [--with FILE]...
 // Exit codes: sp(7).
 #include <cstdio>
 #include <ctime>
@@ -20,19 +20,16 @@ namespace {
 struct Values {
   cli::ClusterOptions cluster;
   cli::OutputOptions output;
-  std::string day, month, tag;
+  usage::PeriodWords when;
+  std::string tag;
   std::vector<std::string> others;
-  bool csv = false;
+  bool csv = false, by_tenant = false;
   std::chrono::milliseconds timeout{60'000};
   usage::Period period;
 };
 
 Status choose_period(Values& v) {
-  if (!v.day.empty() && !v.month.empty())
-    return Error(Code::invalid, "--day and --month: one is enough");
-  const int64_t seconds = std::time(nullptr);
-  SP_TRY(v.period, v.day.empty() ? usage::parse_month(v.month.empty() ? "this" : v.month, seconds)
-                                 : usage::parse_day(v.day, seconds));
+  SP_TRY(v.period, usage::parse_period(v.when, std::time(nullptr)));
   return {};
 }
 
@@ -60,11 +57,12 @@ Result<std::vector<usage::Source>> sources_of(const Values& v, std::set<ClusterI
 
 Status print_report(const Values& v, usage::By by) {
   if (by == usage::By::tag && v.tag.empty()) return Error(Code::invalid, "KEY is empty");
+  if (v.tag == cli::tenant_tag) by = usage::By::tenant;
   if (v.csv && v.output.format != cli::Format::table)
     return Error(Code::invalid, "--csv contradicts --json and --format");
   std::set<ClusterId> ids;
   SP_TRY(const auto sources, sources_of(v, ids));
-  SP_TRY(const auto report, usage::make_report(sources, v.period, {by, v.tag}));
+  SP_TRY(const auto report, usage::make_report(sources, v.period, {by, v.tag, v.by_tenant}));
   const auto text =
       v.csv ? usage::as_csv(report, v.output.no_header) : usage::as_text(report, v.output);
   if (std::fwrite(text.data(), 1, text.size(), stdout) != text.size() || std::fflush(stdout) != 0)
@@ -80,15 +78,18 @@ Status print_report(const Values& v, usage::By by) {
 
 int main(int argc, char** argv) {
   Values v;
-  cli::Options options("sp-usage",
-                       "Report the space and I/O operations used in a day or a month (UTC).");
+  cli::Options options("sp-usage", "Report the space and I/O operations used in a period (UTC).");
   v.cluster.add(options);
   v.output.add(options);
   options.flag("--csv", v.csv, "Print CSV for spreadsheets.");
-  options.text("--day", "DAY", v.day,
+  options.text("--day", "DAY", v.when.day,
                "The day to report: a date such as 2026-12-24, 'today' or 'yesterday'.");
-  options.text("--month", "MONTH", v.month,
+  options.text("--month", "MONTH", v.when.month,
                "The month to report: a month such as 2026-12, 'this' (default) or 'last'.");
+  options.text("--from", "TIME", v.when.from,
+               "The start of any other period: such as 2026-12-15, 2026-12-15T14:30 or 7d (ago).");
+  options.text("--to", "TIME", v.when.to, "The end of that period, not included (default: now).");
+  options.flag("--by-tenant", v.by_tenant, "Split each row into one row for each tenant.");
   options.list("--with", "FILE", v.others,
                "Add the usage of the cluster with this sp.toml. May be repeated.");
   options.duration("--timeout", v.timeout,
@@ -105,10 +106,7 @@ int main(int argc, char** argv) {
   options.verb("tag", "Print one row for each value of a tag, such as project.")
       .argument("KEY", v.tag, "Name of the tag.")
       .run(report(usage::By::tag));
-  options.verb("tenants", "Print one row for each tenant.").run([&] {
-    v.tag = cli::tenant_tag;
-    return report(usage::By::tag)();
-  });
+  options.verb("tenants", "Print one row for each tenant.").run(report(usage::By::tenant));
   options.verb("templates", "Print one row for each template.")
       .run(report(usage::By::template_name));
   options.verb_optional().run(report(usage::By::volume));

@@ -78,6 +78,9 @@ take vmid=17
 is_killed_at 3 run vault vmid=17 || fail "the upload has too few parts"
 sp-backup run --json | jq -e '.[0] | .kind == "resumed" and .bytes < 50e6' >/dev/null
 extracts vault vmid=17 root data
+billed() { sp-stat print --parts care | awk '/^sp_store_bytes.*tenant="acme"/ { print $NF }'; }
+same "$(billed)" "$(rows sp-backup list --exact | awk -F'\t' '$9 == "acme" { sum += $7 } END { print sum }')" "the bytes of the tenant in the store"
+refused 2 'does not choose a point to delete' sp-backup delete vault vmid=17 before:2999-01-01 --yes
 
 echo "objects are flushed, also below a remote"
 printf '[disk]\ntype = local\n[hidden]\ntype = crypt\nremote = disk:%s\npassword = %s\n' "$dir/crypt" "$(rclone obscure x)" >>cluster/rclone.conf
@@ -125,6 +128,9 @@ for size in 1M 3M; do
   change data 'write -P 7 4k 4k'
   same "$(upload vmid=17)" increment "after a resize"
 done
+
+mapfile -t slots < <(rows sp-backup list vault vmid=17 | cut -f4)
+same "$(rows sp-backup fetch vault vmid=17 "before:${slots[-1]}" --dry-run | cut -f2 | sed 's/^vault://' | uniq)" "${slots[-2]}" "the point before the last"
 
 echo "a missing, cut or changed object"
 part=$(cd plain && find -- * -path '*/full_*.zst' -size +2500k -size -4000k)

@@ -18,7 +18,7 @@ refused owner '{"name":"seller"}' forbidden
 refused owner '{"name":"absent"}' forbidden
 refused viewer '{}' invalidParam
 refused viewer '{"name":"owner\",value=~\".*"}' objectDoesNotExist
-for wrong in '"day":"2026-02-30"' '"month":"9999-01"' '"day":"today","month":"this"' '"by":"tag"' '"day":"today\"} or {a=\""'; do refused owner "{$wrong}" invalidParam; done
+for wrong in '"to":"2026-02-03"' '"day":"2026-02-30"' '"month":"9999-01"' '"day":"today","month":"this"' '"by":"tag"' '"day":"today\"} or {a=\""'; do refused owner "{$wrong}" invalidParam; done
 refused owner '{"month":"last"}' failed
 holds '.error.descr | contains("administrator") and (contains("127.0.0.1") | not)'
 refused viewer '{"name":"owner","month":"last"}' failed
@@ -69,6 +69,8 @@ usage second "{\"day\":\"$month-02\",\"by\":\"volume\"}"
 holds '.data.rows | map([.id, .volume, .provisioned_gib_hours, .snapshots_gib_hours, .write_ops]) == [["sold", "of-the-buyer", 48, 0, 2160], ["stray", "stray", 0, 24, 0]]'
 usage second "{\"day\":\"$month-02\",\"by\":\"template\"}"
 holds '.data.rows | map([.template, .provisioned_gib_hours]) == [["fast", 48]]'
+usage owner "{\"from\":\"$month-02T06:00\",\"to\":\"$month-02T18:00\",\"by\":\"template\"}"
+holds '.data.rows | map([.tenant, .template, .provisioned_gib_hours, .backups_gib_hours]) == [["owner", "fast", 120, 12 + 12]]'
 
 # --- a database that hangs does not hold up the API, and a tenant has one report at a time ---------------------------------
 kill -STOP "$series"

@@ -120,6 +120,22 @@ for name in "read_ops", "write_ops", "read_bytes", "write_bytes", "discard_ops":
     put(f"sp_volume_{name}_total", {0: 1, DAY - 1: 3, DAY: 7}, 0, id="midnight", node="1", service="block")
 put("sp_volume_counting_since_seconds", {0: START, DAY - 1: START, DAY: START}, 0, id="midnight", node="1", service="block")
 
+# Stores are told of from day 2 on, as after an upgrade. One of them is not counted in the first hour.
+told("sp_stores_counted", TWO[:60], 0)
+told("sp_stores_counted", TWO[60:], 1)
+told("sp_store_bytes", TWO, GIB, store="vault", tenant="owner", template="fast")
+told("sp_store_bytes", TWO[720:], 2 * GIB, store="cold", tenant="owner", template="fast")
+told("sp_store_bytes", TWO, 3 * GIB, store="vault", tenant="left", template="slow")
+told("sp_store_bytes", TWO[:60], GIB, store="vault", template="slow")
+# A volume changes hands at 8:00, and its template at 16:00.
+for part, tenant, template in (TWO[:480], "giver", "fast"), (TWO[480:960], "taker", "fast"), (TWO[960:], "taker", "cheap"):
+    volume("given", part, template=template, tags={"(tenant)": tenant, "vmid": "100"})
+volume("namesake", TWO, tags={"(tenant)": "giver", "vmid": "100"})
+# It runs on a host that is no node. On day 1 the database does not ask that host in its first 30 minutes.
+writes("given", {minute: (DAY - 1, minute - DAY + 1) for minute in range(DAY - 1, 2 * DAY)}, node="3007")
+put("sp_cluster_host_up", {minute: 1 for minute in range(2 * DAY)}, node="3007")
+put("up", {minute: 1 for minute in range(30, 2 * DAY)}, node="3007", job="sp-host")
+
 odd = ["=1+1", "+1", "-1", "@SUM(A1)", "\tx", "\rx", " =1", "'x", 'a,"b"\nc', "Müller 東京",
        '],"timestamps":[1]}', "007", "1.10", "1e5", "2026-01-02", "12:30", "1234567890123456", "17", "0", "2gq.b"]
 for n in range(120):

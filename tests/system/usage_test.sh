@@ -22,7 +22,8 @@ exits() { local code=0; "${@:2}" >"$dir/out" 2>"$dir/err" || code=$?; [ "$code" 
 said() { grep -qF -- "$1" "$dir/err" || fail "it does not say '$1': $(cat "$dir/err")"; }
 holds() { jq -e "def gib: . * 1073741824; def row(f): [.rows[] | select(f)] | if length == 1 then .[0] else error end; $1" "$dir/out" >/dev/null || fail "not true: $1: $(cat "$dir/out")"; }
 
-for wrong in '--day 2026-02-30' '--day 24.12.2026' '--month 2026-13' '--month 9999-01' '--day today --month this' '--csv --json' tag; do
+for wrong in '--day 2026-02-30' '--day 24.12.2026' '--month 2026-13' '--month 9999-01' '--day today --month this' '--csv --json' tag \
+  '--to 2026-01-01' '--from 1d --day today' '--from 2026-01-02 --to 2026-01-02' '--from 1971-01-01' '--from 9999-01-01' '--from 20260101'; do
   # shellcheck disable=SC2086
   exits 2 sp-usage $wrong
 done
@@ -50,9 +51,9 @@ wait_for '[ "$(exported | count)" = "$all" ]'
 exits 0 sp-usage --day "$month-02" --json
 holds '.minutes == 1440 and .space_minutes == 1440 and .operations_minutes == 1440'
 [ ! -s "$dir/err" ] || said 'in 2 of the rows stored space was not counted'
-holds 'row(.id == "steady") | .volume == "steady" and .provisioned_gib_hours == 240 and .stored_gib_hours == 48
+holds 'row(.id == "steady" and .tenant == "owner") | .volume == "steady" and .provisioned_gib_hours == 240 and .stored_gib_hours == 48
   and .stored_mean_bytes == (2 | gib) and .write_ops == 14400 and .write_bytes == 14400 * 4096 and .read_ops == 28800 and .space_covered_percent == 100'
-holds 'row(.id == "steady") | .snapshots_gib_hours == 6 and .snapshots_peak_bytes == (1 | gib) and .snapshots_mean_bytes == (0.25 | gib)'
+holds 'row(.id == "steady" and .tenant == null) | .volume == "steady" and .snapshots_gib_hours == 6 and .snapshots_peak_bytes == (1 | gib) and .snapshots_mean_bytes == (0.25 | gib)'
 holds 'row(.id == "reset").write_ops == 100 + 30 + 500 + 7'
 holds 'row(.id == "returned").write_ops == 5 + 10'
 holds 'row(.id == "moved").write_ops == 50 + 70'
@@ -65,11 +66,20 @@ holds 'row(.id == "half") | .stored_gib_hours == 12 and .stored_mean_bytes == (1
 holds 'row(.id == "never") | .stored_gib_hours == null and .stored_peak_bytes == null and .space_covered_percent == 0'
 holds 'row(.id == "gone") | .volume == "gone@last" and .snapshots_gib_hours == 24 and .provisioned_gib_hours == 0'
 holds 'row(.id == "frozen") | .provisioned_gib_hours == 6 and .stored_gib_hours == 6 and .snapshots_gib_hours == 18'
+holds '[.rows[] | select(.id == "given") | [.tenant, .template, .stored_gib_hours, .write_ops]] == [["giver", "fast", 8, 480], ["taker", "cheap", 16, 960]]'
 holds 'row(.id == "blink") | .volume == null and .write_ops == 9'
 
 exits 0 sp-usage tenants --day "$month-02" --json
 holds 'row(.tenant == "owner") | .volumes == 1 and .provisioned_gib_hours == 240 and .write_ops == 14400'
 holds 'row(.tenant == "owner").snapshots_gib_hours == 0'
+holds '.backups_minutes == 1380 and (row(.tenant == "owner") | .backups_gib_hours == 24 + 24 and .backups_peak_bytes == (3 | gib) and .backups_mean_bytes == (2 | gib))'
+holds 'row(.tenant == "left") | .volumes == 0 and .backups_gib_hours == 72 and .space_covered_percent == 100 and .backups_covered_percent == 95.83'
+said 'stores may be missing for 60 of 1440'
+exits 0 sp-usage templates --by-tenant --day "$month-02" --json
+holds '[.rows[] | select(.tenant == "taker") | [.template, .stored_gib_hours, .write_ops, .backups_gib_hours]] == [["cheap", 8, 480, 0], ["fast", 8, 480, 0]]'
+holds 'row(.tenant == null and .template == "slow").backups_gib_hours == 1'
+exits 0 sp-usage tag vmid --by-tenant --from "$month-02T07:00+01:00" --to "$month-02T09:30:59" --json
+holds '.minutes == 210 and [.rows[] | select(.value == "100") | [.tenant, .volumes, .stored_gib_hours, .write_ops]] == [["giver", 2, 5.5, 120], ["taker", 1, 1.5, 90]]'
 exits 0 sp-usage tag tenant --day "$month-02" --json
 holds 'row(.value == "acme") | .volumes == 2 and .provisioned_gib_hours == 240 + 24 and .provisioned_peak_bytes == (14 | gib) and .write_ops == 14400 + 360 and .snapshots_gib_hours == 6'
 holds 'row(.value == "zeta") | .provisioned_gib_hours == 144 and .write_ops == 1080'
@@ -85,7 +95,7 @@ exits 0 sp-usage --day "$month-02" --json --with "$dir/second.toml"
 holds '.cluster == "test, second" and .space_minutes == 1380 and .operations_minutes == 1439 and .silent_minutes == {"second/1": 1}'
 holds 'row(.id == "arrived") | .volume == "arrived" and .provisioned_gib_hours == 6 * 2 + 18 * 4 and .provisioned_peak_bytes == (4 | gib)'
 holds 'row(.id == "back") | .volume == "home" and .template == "fast" and .stored_gib_hours == 3'
-holds 'row(.id == "steady").stored_mean_bytes == (2 | gib)'
+holds 'row(.id == "steady" and .tenant == "owner").stored_mean_bytes == (2 | gib)'
 exits 0 sp-usage tenants --day "$month-02" --json --with "$dir/second.toml"
 holds 'row(.tenant == "seller").write_ops == 719 and row(.tenant == "buyer").write_ops == 280'
 exits 0 sp-usage tag team --day "$month-02" --json --with "$dir/second.toml"
@@ -100,6 +110,9 @@ exits 7 sp-usage --day "$month-02" --with "$dir/second.toml"
 exits 0 sp-usage --day "$month-01" --json
 holds 'row(.id == "fallen").write_ops == 50 + 20 + 70 and row(.id == "swollen").stored_peak_bytes == (5 | gib) and row(.id == "midnight").write_ops == 3'
 holds 'row(.id == "guest").snapshots_gib_hours == 24'
+holds '.operations_minutes == 1410 and .silent_minutes == {"3007": 30}'
+exits 0 sp-usage tenants --day "$month-01" --json
+holds '.backups_minutes == 0 and (row(.tenant == "owner") | .stored_gib_hours == 48 and .backups_gib_hours == null)'
 exits 0 sp-usage --month last --json
 holds 'row(.id == "guest").snapshots_gib_hours == 66 and all(.rows[]; .id != "local")'
 exits 0 sp-usage tag tenant --day "$month-01" --json
@@ -115,12 +128,20 @@ said 'node 2 did not answer in 60'
 exits 0 sp-usage --day "$month-04" --json
 holds '.space_minutes == 0 and .operations_minutes == 0 and .rows == []'
 
-# Days add up to their month, however rows are made.
+# Days and any other parts add up to their month, however rows are made.
 sums='[inputs.rows[]] | [map(.write_ops), map(.stored_gib_hours), map(.snapshots_gib_hours)] | map(add * 100 | round)'
 days=$(for day in 01 02 03; do sp-usage --day "$month-$day" --json 2>/dev/null; done | jq -cn "$sums")
-for rows in volumes templates 'tag tenant'; do
+for rows in volumes 'templates --by-tenant' 'tag tenant --by-tenant'; do
   # shellcheck disable=SC2086
   [ "$(sp-usage $rows --month last --json 2>/dev/null | tee "$dir/month.$rows" | jq -cn "$sums")" = "$days" ] || fail "the month by $rows is not the sum of its days, $days"
+done
+for part in "01 --to $month-01T13:07" "01T13:07 --to $month-02T23:59" "02T23:59 --to $month-05"; do
+  # shellcheck disable=SC2086
+  sp-usage tenants --from "$month"-$part --json 2>/dev/null
+done >"$dir/parts"
+[ "$(jq -cn "$sums" "$dir/parts")" = "$days" ] || fail "the tenants of three periods do not add up to the cluster's month, $days"
+for report in parts 'month.templates --by-tenant'; do
+  [ "$(jq -n '[inputs.rows[].backups_gib_hours] | add | round' "$dir/$report")" = 121 ] || fail "the backups of $report do not add up"
 done
 
 exits 0 sp-usage --day "$month-02"
@@ -143,6 +164,6 @@ refusals() { curl -fs -m 60 "$url/metrics" | awk '/^vm_http_request_errors_total
 kill "$series"
 wait "$series" || true
 start_series -search.maxQueryLen=10
-sp-usage tag tenant --month last --json 2>/dev/null | cmp - "$dir/month.tag tenant" || fail "sums and samples give different reports"
+sp-usage tag tenant --by-tenant --month last --json 2>/dev/null | cmp - "$dir/month.tag tenant --by-tenant" || fail "sums and samples give different reports"
 [ "$(refusals)" -gt 0 ] || fail "the database has summed up after all"
 echo "usage_test: passed"

@@ -14,11 +14,13 @@ namespace {
 
 constexpr size_t batch_files_max = 256, batch_bytes_max = 8U << 20, batches_at_once = 4;
 
-std::vector<std::vector<IndexEntry>> batches_of(const Index& index, const std::string& entity) {
+std::vector<std::vector<IndexEntry>> batches_of(const Index& index, const std::string& entity,
+                                                uint64_t serial_least = 0) {
   const bool is_label = entity.find('=') != std::string::npos;
   std::vector<std::vector<IndexEntry>> batches;
   uint64_t bytes = 0;
   for (const auto& [id, entry] : index.entries()) {
+    if (entry.name.serial < serial_least) continue;
     if (is_label && entry.name.entity != name_label(entity)) continue;
     bytes += entry.file_bytes.value_or(0);
     if (batches.empty() || batches.back().size() == batch_files_max || bytes > batch_bytes_max) {
@@ -83,6 +85,13 @@ Task<Status> Catalogue::read(Filter filter) {
   co_return {};
 }
 
+Task<Status> Catalogue::read_above(Index& index, uint64_t serial) {
+  auto batches = batches_of(index, "", serial + 1);
+  for (std::vector<IndexEntry>& batch : batches)
+    SP_AWAIT_CHECK(read_files(index, std::move(batch)));
+  co_return {};
+}
+
 // After the index, because the data of a point is complete before its file.
 Task<Status> Catalogue::list_data(std::string cluster) {
   if (!data_) data_.emplace();
@@ -105,8 +114,12 @@ Task<Status> Catalogue::read_files(Index& index, std::vector<IndexEntry> entries
     if (file.ok()) {
       const uint64_t bytes = file->stored_bytes();
       const bool lacks_data = data_ && !data_->first_missing(index.cluster(), *file).empty();
-      for (StoredSnapshot& snapshot : file->snapshots) snapshot.parts = std::vector<PartName>();
-      points_.push_back({&index, entry.name, std::move(file).value(), bytes, lacks_data});
+      StoredPoint& point = points_.emplace_back(
+          StoredPoint{&index, entry.name, std::move(file).value(), bytes, lacks_data});
+      for (StoredSnapshot& snapshot : point.file.snapshots) {
+        point.snapshot_bytes.push_back(snapshot.stored_bytes());
+        snapshot.parts = std::vector<PartName>();
+      }
     } else if (is_of_one_object(file.error())) {
       unreadable_.push_back({&index, entry.name, file.error()});
     } else {

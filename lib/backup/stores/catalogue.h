@@ -17,6 +17,7 @@ struct StoredPoint {
   uint64_t stored_bytes = 0;
   bool seems_to_lack_data = false;  // only with Filter::compares_data
   bool builds_on_unreadable = false;
+  std::vector<uint64_t> snapshot_bytes{};  // the share of each snapshot in `stored_bytes`
 
   std::string tag(const char* key) const;  // of its first snapshot
   std::string entity() const { return care::entity_from_tag(tag(care::tag::entity)); }
@@ -43,6 +44,8 @@ class Catalogue {
   Catalogue(const Catalogue&) = delete;
   Task<Status> read(Filter filter);
   Task<Status> read_indexes();  // and no point file
+  // Only the points with a higher serial, in no order. The index outlives the Catalogue.
+  Task<Status> read_above(Index& index, uint64_t serial);
 
   std::map<std::string, Index>& indexes() { return indexes_; }        // of all clusters
   const std::vector<StoredPoint>& points() const { return points_; }  // the oldest first

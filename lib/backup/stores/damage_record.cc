@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "backup/stores/byte_count.h"
 #include "backup/volumecare/store_config.h"
 #include "backup/volumecare/times.h"
 
@@ -113,7 +114,8 @@ Task<Status> count_listed_points(sites::Home& home, std::string store, ObjectSto
     SP_AWAIT_CHECK(index.read());
     SP_AWAIT_CHECK(check_marker(objects));
   }
-  SP_AWAIT_RETURN(count_points(home, store, index, 0));
+  SP_AWAIT_CHECK(count_points(home, store, index, 0));
+  SP_AWAIT_RETURN(count_bytes(home, store, index));
 }
 
 Task<Result<Names>> recorded_losses(sites::Home& home, std::string store) {

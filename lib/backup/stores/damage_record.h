@@ -15,7 +15,7 @@ Task<Status> record_loss(sites::Home& home, std::string store, LocalPoint local)
 // The cluster remembers how many points the store had up to a serial. Fewer than that are a loss,
 // which this records. `leaving`: how many of the points the caller may delete from here on.
 Task<Status> count_points(sites::Home& home, std::string store, Index& index, size_t leaving);
-// The same by a listing of its own. No prune may run meanwhile.
+// The same by a listing of its own, and then count_bytes(). No prune may run meanwhile.
 Task<Status> count_listed_points(sites::Home& home, std::string store, ObjectStore& objects);
 Task<Result<Names>> recorded_losses(sites::Home& home, std::string store);
 Task<Status> accept_losses(sites::Home& home, std::string store);

@@ -135,10 +135,15 @@ void PointFile::fields(api::Schema& v) {
   v("snapshots", snapshots);
 }
 
+uint64_t StoredSnapshot::stored_bytes() const {
+  uint64_t bytes = 0;
+  for (const PartName& part : parts) bytes += part.size_bytes;
+  return bytes;
+}
+
 uint64_t PointFile::stored_bytes() const {
   uint64_t bytes = 0;
-  for (const StoredSnapshot& snapshot : snapshots)
-    for (const PartName& part : snapshot.parts) bytes += part.size_bytes;
+  for (const StoredSnapshot& snapshot : snapshots) bytes += snapshot.stored_bytes();
   return bytes;
 }
 

@@ -38,8 +38,9 @@ struct StoredSnapshot {
   std::map<std::string, std::string> tags{};
   std::vector<PartName> parts{};
   void fields(api::Schema& v);
-  care::Row row() const;         // as that of a copy
-  uint64_t block_bytes() const;  // its size, rounded up to whole blocks
+  care::Row row() const;          // as that of a copy
+  uint64_t stored_bytes() const;  // of its parts
+  uint64_t block_bytes() const;   // its size, rounded up to whole blocks
   // The offset in the volume at which a part begins.
   uint64_t begin_of(size_t part) const { return part == 0 ? 0 : parts[part - 1].end; }
 };

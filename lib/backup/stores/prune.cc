@@ -4,10 +4,12 @@
 
 #include <algorithm>
 
+#include "backup/stores/byte_count.h"
 #include "backup/stores/damage_record.h"
 #include "backup/stores/in_use.h"
 #include "backup/stores/prune_plan.h"
 #include "backup/volumecare/look.h"
+#include "backup/volumecare/lookup.h"
 #include "platform/base/planted.h"
 
 namespace sp::stores {
@@ -104,6 +106,7 @@ Task<Status> Pruner::look() {
 }
 
 Result<PrunePlan> Pruner::plan() const {
+  SP_CHECK(care::check_fit_to_delete(options.point));
   SP_TRY(const auto chosen, catalogue.find(options.entity, options.point));
   if (!options.point.empty()) {
     PrunePlan planned = plan_deletion(catalogue, chosen);
@@ -264,6 +267,7 @@ Task<Status> Pruner::run() {
   if (!options.dry_run) {
     if (!report.outcomes.empty()) SP_AWAIT_CHECK(record_damage(home, store.name, index(), {}));
     SP_AWAIT_CHECK(record_unclaimed());
+    SP_AWAIT_CHECK(count_bytes(home, store.name, catalogue));
     SP_AWAIT_CHECK(delete_stale_names());
     SP_AWAIT_CHECK(remove_use_marks(index(), marks.expired));
   }

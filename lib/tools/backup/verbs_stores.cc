@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "backup/volumecare/coverage.h"
+#include "backup/volumecare/store_bytes.h"
 #include "backup/volumecare/times.h"
 #include "tools/backup/session.h"
 #include "tools/cli/nearest_word.h"
@@ -58,6 +59,8 @@ Task<Status> forget_and_set(sites::Home& home, std::string store, std::string se
   std::erase_if(states, [&](const auto& pair) { return !pair.first.starts_with(prefix); });
   for (auto& [key, text] : states) text.clear();
   if (!states.empty()) SP_AWAIT_CHECK(home.write_bucket(care::store_state_bucket, states));
+  const sites::Pairs uncounted{{store, ""}};
+  SP_AWAIT_CHECK(home.write_bucket(care::store_bytes_bucket, uncounted));
   SP_AWAIT_RETURN(home.write_bucket(care::stores_bucket, {{store, section}}));
 }
 

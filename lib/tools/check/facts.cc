@@ -7,6 +7,7 @@
 #include "backup/sites/dr_talk.h"
 #include "backup/volumecare/coverage.h"
 #include "backup/volumecare/run.h"
+#include "backup/volumecare/store_bytes.h"
 #include "backup/volumecare/store_config.h"
 #include "tools/dr/backups.h"
 #include "tools/dr/readiness.h"
@@ -103,11 +104,27 @@ void add_store(const care::Estate& estate, const care::StoreConfig& store,
           {"store " + store.name, fmt::format("'sp-backup {}' has failed: {}", verb, error)});
 }
 
+void add_stored_bytes(const std::string& store, const vcctl::Bucket& records,
+                      const vcctl::Bucket& states, CareFacts& facts) {
+  const auto counted = care::parse_store_bytes(records.value(store));
+  if (!counted) {
+    // Its points are counted from the first upload on. Until then it has no bytes either.
+    if (!states.value(care::store_state_key(store, "count")).empty())
+      facts.has_uncounted_store = true;
+    return;
+  }
+  for (const auto& [tenant, templates] : counted->bytes)
+    for (const auto& [name, bytes] : templates)
+      facts.stored.push_back({store, tenant, name, bytes});
+}
+
 Status add_stores(vcctl::Cluster& cluster, const care::Estate& estate, const vcctl::Bucket& stores,
                   CareFacts& facts) {
   if (stores.pairs.empty()) return {};
   SP_TRY(const vcctl::Bucket states, cluster.read(care::store_state_bucket));
+  SP_TRY(const vcctl::Bucket bytes, cluster.read(care::store_bytes_bucket));
   for (const auto& [name, text] : stores.pairs) {
+    add_stored_bytes(name, bytes, states, facts);
     if (const auto store = care::parse_store(name, text, name); store.ok())
       add_store(estate, *store, states, facts);
     else

@@ -55,6 +55,10 @@ struct CareFacts {
     uint64_t attached_unowned = 0;     // its volumes that are in use here meanwhile
     std::vector<std::string> risks{};  // why a fail-over would be refused, or lose too much
   };
+  struct Stored {
+    std::string store, tenant, template_name;
+    uint64_t bytes = 0;
+  };
 
   int64_t now_s = 0;
   bool configured = false;
@@ -68,6 +72,8 @@ struct CareFacts {
   std::vector<Site> sites;
   std::vector<Lag> lags;
   std::vector<Plan> plans;
+  std::vector<Stored> stored;
+  bool has_uncounted_store = false;  // `stored` lacks its bytes
 };
 
 // Blocks; it lists all volumes and snapshots.

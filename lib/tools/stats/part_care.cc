@@ -72,6 +72,11 @@ Samples care_samples(const Labels& labels, const check::CareFacts& facts) {
     out.add(Metric::care_last_run_timestamp_seconds, labels, 0);
   }
   add_sites(out, labels, facts);
+  out.add(Metric::stores_counted, labels, !facts.has_uncounted_store);
+  for (const auto& [store, tenant, template_name, bytes] : facts.stored)
+    out.add(Metric::store_bytes,
+            labels.with("store", store).with("tenant", tenant).with("template", template_name),
+            bytes);
   for (const check::CareFacts::Plan& plan : facts.plans) add_plan(out, labels, plan);
   return out;
 }

@@ -21,6 +21,10 @@ std::string target_of(const api::Value& labels) {
   return labels["node"].text_or_empty() + " " + labels["instance"].text_or_empty();
 }
 
+std::vector<std::string> gauge_metrics() {
+  return {info_metric, "sp_volume_provisioned_bytes", "sp_volume_stored_bytes", tag_metric};
+}
+
 std::vector<std::string> counter_metrics() {
   std::vector<std::string> metrics{since_metric};
   for (const char* name : counter_names) metrics.push_back(fmt::format("sp_volume_{}_total", name));
@@ -31,19 +35,21 @@ bool same_ends(const Summary& a, const Summary& b) {
   return a.first_ms == b.first_ms && a.last_ms == b.last_ms;
 }
 
-// The minutes in which a volume is told of, if it has one name, template and tag in all of them.
+// The minutes in which a volume is told of, if it has the same labels in all of them.
 // Not of a snapshot, whose tag may be that of its volume.
 std::optional<Period> settled_minutes(const std::vector<Summary>& gauges) {
-  const Summary *info = nullptr, *tag = nullptr;
+  const Summary* info = nullptr;
+  std::map<std::string, const Summary*> tags;
   for (const Summary& one : gauges) {
     const std::string metric = one.label("__name__");
     if (metric != info_metric && metric != tag_metric) continue;
-    const Summary*& only = metric == info_metric ? info : tag;
+    const Summary*& only = metric == info_metric ? info : tags[one.label("tag")];
     if (only != nullptr || !one.usable) return {};
     only = &one;
   }
   if (info == nullptr || info->label("kind") == "snapshot") return {};
-  if (tag != nullptr && (!same_ends(*tag, *info) || tag->count != info->count)) return {};
+  for (const auto& [name, tag] : tags)
+    if (!same_ends(*tag, *info) || tag->count != info->count) return {};
   return Period{info->first_ms / ms_a_minute, info->last_ms / ms_a_minute + 1};
 }
 
@@ -87,9 +93,8 @@ Status Digest::sum_up(Period day, size_t count) {
   for (size_t i = 0; i < count; ++i)
     days[i].begin = day.begin + static_cast<int64_t>(i) * minutes_a_day;
   for (const bool counters : {false, true}) {
-    for (const auto& metric : counters ? counter_metrics() : gauge_metrics()) {
-      const std::string wanted =
-          selector(metric) + (confined_to_->empty() ? "" : ",") + *confined_to_;
+    for (const auto& selector : selectors_of(counters ? counter_metrics() : gauge_metrics())) {
+      const std::string wanted = selector + (confined_to_->empty() ? "" : ",") + *confined_to_;
       SP_TRY(auto all, store_.sum_up(wanted, counters ? day : window_, count, counters));
       for (size_t i = 0; i < count; ++i) {
         for (Summary& one : all[i]) {
@@ -115,15 +120,17 @@ Status Digest::read_scrapes() {
   return {};
 }
 
-std::vector<std::string> Digest::gauge_metrics() const {
-  std::vector<std::string> metrics{info_metric, "sp_volume_provisioned_bytes",
-                                   "sp_volume_stored_bytes"};
-  if (!tag_.empty()) metrics.emplace_back(tag_metric);
-  return metrics;
-}
-
-std::string Digest::selector(const std::string& metric) const {
-  return equals("__name__", metric) + (metric == tag_metric ? "," + equals("tag", tag_) : "");
+std::vector<std::string> Digest::selectors_of(const std::vector<std::string>& metrics) const {
+  std::vector<std::string> selectors;
+  for (const std::string& metric : metrics) {
+    const std::string named = equals("__name__", metric);
+    if (metric != tag_metric) {
+      selectors.push_back(named);
+      continue;
+    }
+    for (const std::string& tag : tags_) selectors.push_back(named + "," + equals("tag", tag));
+  }
+  return selectors;
 }
 
 std::optional<std::vector<Sample>> Digest::steady_samples(const Summary& summary) const {
@@ -175,7 +182,9 @@ Result<std::vector<Series>> Digest::series_of(const std::vector<std::string>& id
       to_read = make_series(own->second, all);
     }
     const std::string of_id = equals("id", id);
-    if (to_read.erase(tag_metric) > 0) selectors.push_back(of_id + "," + selector(tag_metric));
+    if (to_read.erase(tag_metric) > 0)
+      for (const auto& of_tag : selectors_of({tag_metric}))
+        selectors.push_back(of_id + "," + of_tag);
     if (!to_read.empty())
       selectors.push_back(fmt::format(R"({},__name__=~"{}")", of_id, fmt::join(to_read, "|")));
   }

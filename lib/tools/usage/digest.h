@@ -19,9 +19,9 @@ namespace sp::usage {
 
 class Digest {
  public:
-  // `tag` is the one tag that is wanted, or empty. No day goes beyond the minute `end`.
-  Digest(const Store& store, std::string tag, int64_t end)
-      : store_(store), tag_(std::move(tag)), end_(end) {}
+  // Of the tags, only `tags` are read. No day goes beyond the minute `end`.
+  Digest(const Store& store, std::vector<std::string> tags, int64_t end)
+      : store_(store), tags_(std::move(tags)), end_(end) {}
 
   // Sums up only the series that also match this selector. Without one, all samples are read.
   void confine(std::optional<std::string> selector) { confined_to_ = std::move(selector); }
@@ -44,11 +44,10 @@ class Digest {
   Status read_scrapes();
   std::optional<std::vector<Sample>> steady_samples(const Summary& summary) const;
   std::set<std::string> make_series(const Summaries& summaries, std::vector<Series>& into) const;
-  std::vector<std::string> gauge_metrics() const;
-  std::string selector(const std::string& metric) const;
+  std::vector<std::string> selectors_of(const std::vector<std::string>& metrics) const;
 
   const Store& store_;
-  std::string tag_;
+  std::vector<std::string> tags_;
   int64_t end_;
   std::optional<std::string> confined_to_ = "";
   Period window_;

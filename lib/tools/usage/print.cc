@@ -6,7 +6,6 @@
 #include <cmath>
 
 #include "platform/base/units.h"
-#include "tools/cli/tenant_tag.h"
 
 namespace sp::usage {
 
@@ -27,14 +26,15 @@ std::string percent(int64_t part, int64_t whole) {
   return fmt::format("{}.{:02}", hundredths / 100, hundredths % 100);
 }
 
-void add_space(Fields& fields, const Report& report, const Space& space, const std::string& key,
+// `minutes`: those over which the mean is taken.
+void add_space(Fields& fields, int64_t minutes, const Space& space, const std::string& key,
                const std::array<const char*, 3>& titles) {
   std::optional<std::string> mean, peak, hours;
-  if (report.mean_minutes > 0 && (space.minutes_known > 0 || space.minutes_there == 0)) {
+  if (minutes > 0 && (space.minutes_known > 0 || space.minutes_there == 0)) {
     // Minutes without a figure are taken to be as the others were, for the mean alone.
     const long double known = std::max<int64_t>(space.minutes_known, 1);
     const long double all = space.byte_minutes * space.minutes_there / known;
-    mean = fmt::format("{:.0f}", std::round(all / report.mean_minutes));
+    mean = fmt::format("{:.0f}", std::round(all / minutes));
     peak = std::to_string(space.peak_bytes);
     hours = fmt::format("{:.4f}", space.byte_minutes / 60 / (1 << 30));
   }
@@ -49,26 +49,27 @@ Fields fields_of(const Report& report, const Row& row) {
     fields.push_back(
         {key, title, Field::text, value.empty() ? std::nullopt : std::optional(value)});
   };
-  if (report.grouping.by == By::volume) {
+  const By by = report.grouping.by;
+  if (by == By::volume) {
     text("volume", "VOLUME", row.name);
     text("id", "ID", row.id);
     text("template", "", row.template_name);
   } else {
-    if (report.grouping.tag == cli::tenant_tag) {
-      text("tenant", "TENANT", row.name);
-    } else if (report.grouping.by == By::tag) {
+    if (report.grouping.has_tenants()) text("tenant", "TENANT", row.tenant);
+    if (by == By::tag) {
       text("value", "TAG", row.name);
       text("tag", "", report.grouping.tag);
-    } else {
+    } else if (by == By::template_name) {
       text("template", "TEMPLATE", row.name);
     }
     fields.push_back({"volumes", "VOLUMES", Field::number, std::to_string(row.volumes)});
   }
   text("from", "", minute_text(report.period.begin));
   text("to", "", minute_text(report.period.end));
-  add_space(fields, report, row.space[provisioned], "provisioned", {"SIZE", "", "SIZE GiB-h"});
-  add_space(fields, report, row.space[stored], "stored", {"STORED", "PEAK", "STORED GiB-h"});
-  add_space(fields, report, row.space[in_snapshots], "snapshots", {"", "", "SNAP GiB-h"});
+  const int64_t minutes = report.mean_minutes;
+  add_space(fields, minutes, row.space[provisioned], "provisioned", {"SIZE", "", "SIZE GiB-h"});
+  add_space(fields, minutes, row.space[stored], "stored", {"STORED", "PEAK", "STORED GiB-h"});
+  add_space(fields, minutes, row.space[in_snapshots], "snapshots", {"", "", "SNAP GiB-h"});
   constexpr std::array<const char*, counter_names.size()> titles{"READS", "WRITES", "READ",
                                                                  "WRITTEN", ""};
   const bool counted = report.operations_minutes > 0 || row.counts != Counts{};
@@ -78,11 +79,20 @@ Fields fields_of(const Report& report, const Row& row) {
                       counted ? std::optional(std::to_string(row.counts[i])) : std::nullopt});
   }
   const Space &own = row.space[stored], &snapshots = row.space[in_snapshots];
+  const int64_t minutes_there = own.minutes_there + snapshots.minutes_there + row.minutes_in_gaps;
+  const bool has_only_backups = minutes_there == 0 && row.space[in_backups].minutes_there > 0;
   fields.push_back({"space_covered_percent", "COVERED %", Field::number,
-                    percent(own.minutes_known + snapshots.minutes_known,
-                            own.minutes_there + snapshots.minutes_there + row.minutes_in_gaps)});
+                    has_only_backups
+                        ? percent(report.space_minutes, report.period.minutes())
+                        : percent(own.minutes_known + snapshots.minutes_known, minutes_there)});
   fields.push_back({"operations_covered_percent", "", Field::number,
                     percent(report.operations_minutes, report.period.minutes())});
+  if (by == By::volume) text("tenant", "TENANT", row.tenant);
+  if (!report.grouping.has_backups()) return fields;
+  add_space(fields, report.backups_mean_minutes, row.space[in_backups], "backups",
+            {"", "", "BACKUP GiB-h"});
+  fields.push_back({"backups_covered_percent", "", Field::number,
+                    percent(report.backups_minutes, report.period.minutes())});
   return fields;
 }
 
@@ -117,6 +127,7 @@ std::string as_json(const Report& report) {
   json.key("minutes").number(report.period.minutes());
   json.key("space_minutes").number(report.space_minutes);
   json.key("operations_minutes").number(report.operations_minutes);
+  if (report.grouping.has_backups()) json.key("backups_minutes").number(report.backups_minutes);
   if (report.grouping.tenant.empty()) {
     json.key("silent_minutes").begin_object();
     for (const auto& [node, minutes] : report.silent_minutes) json.key(node).number(minutes);
@@ -199,6 +210,9 @@ std::string gap_warnings(const Report& report) {
                        all - report.operations_minutes, all);
   for (const auto& [node, minutes] : report.silent_minutes)
     out += fmt::format("sp-usage: node {} did not answer in {} of them\n", node, minutes);
+  if (report.grouping.has_backups() && report.backups_minutes < all)
+    out += fmt::format("sp-usage: the bytes in stores may be missing for {} of {} minutes\n",
+                       all - report.backups_minutes, all);
   const auto lacking = std::count_if(report.rows.begin(), report.rows.end(), [](const Row& row) {
     return std::any_of(row.space.begin(), row.space.end(),
                        [](const Space& s) { return s.minutes_known < s.minutes_there; });

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "tools/cli/tenant_tag.h"
+#include "tools/usage/backups.h"
 #include "tools/usage/digest.h"
 #include "tools/usage/timeline.h"
 
@@ -20,6 +21,7 @@ namespace {
 constexpr size_t ids_a_call = 50;
 // Read beyond a day: a new volume may be written to before its name is told.
 constexpr int64_t minutes_ahead = 10;
+constexpr int64_t coverage_minutes_a_call = 7 * minutes_a_day;
 
 // The database refuses a query of more than 16 KiB.
 constexpr size_t id_pattern_bytes_max = 12'000;
@@ -36,9 +38,34 @@ std::optional<std::string> selector_of_ids(const std::set<std::string>& ids) {
   return fmt::format(R"(id=~"{}")", pattern);
 }
 
-std::string tag_to_read(const Grouping& grouping) {
-  if (!grouping.tenant.empty()) return cli::tenant_tag;
-  return grouping.by == By::tag ? grouping.tag : "";
+std::vector<std::string> tags_to_read(const Grouping& grouping) {
+  std::vector<std::string> tags;
+  if (grouping.has_tenants() || !grouping.tenant.empty()) tags.emplace_back(cli::tenant_tag);
+  if (grouping.by == By::tag) tags.push_back(grouping.tag);
+  return tags;
+}
+
+// Of one minute, the highest counts. `missing`: the cluster had that host up, but the database did
+// not ask it. The database asks no host whose sp-stat has never answered.
+enum class Answer : uint8_t { unneeded, missing, given, failed };
+
+// For each of these minutes, by node or host.
+std::map<std::string, std::vector<Answer>> answers_of_nodes(const std::vector<Series>& all,
+                                                            Period minutes) {
+  std::map<std::string, std::vector<Answer>> nodes;
+  for (const Series& series : all) {
+    const std::string metric = series.label("__name__");
+    if (metric != "up" && metric != "sp_cluster_host_up") continue;
+    const Answer at_zero = metric == "up" ? Answer::failed : Answer::unneeded;
+    const Answer at_one = metric == "up" ? Answer::given : Answer::missing;
+    auto& answers = nodes[series.label("node")];
+    answers.resize(static_cast<size_t>(minutes.minutes()));
+    for (const Sample& sample : series.samples) {
+      Answer& answer = answers[static_cast<size_t>(sample.ms / ms_a_minute - minutes.begin)];
+      answer = std::max(answer, sample.value == 0 ? at_zero : at_one);
+    }
+  }
+  return nodes;
 }
 
 // A volume with its snapshots, by the id of the volume. A snapshot of none is a family by itself.
@@ -75,12 +102,13 @@ struct Account {
   }
 };
 
-using Accounts = std::map<std::string, Account>;
+// By the id, tag or template of the row, and by its tenant.
+using Accounts = std::map<std::pair<std::string, std::string>, Account>;
 
 // For each minute of the period.
 struct Coverage {
-  std::vector<bool> space, operations;  // all sources have the figures
-  std::vector<bool> some_space;         // any source has
+  std::vector<bool> space, operations, backups;  // all sources have the figures
+  std::vector<bool> some_space, some_backups;    // any source has
 };
 
 // Enters the usage of one source into the accounts.
@@ -94,7 +122,7 @@ class Bookkeeper {
         store_(source.store),
         report_(report),
         period_(report.period),
-        digest_(store_, tag_to_read(report.grouping), period_.end),
+        digest_(store_, tags_to_read(report.grouping), period_.end),
         accounts_(accounts) {}
 
   // `node_prefix` goes before the numbers of its silent nodes.
@@ -102,14 +130,15 @@ class Bookkeeper {
   Status find_ids_of_tenant();
   Status turn_to(Period day);
   Status book_day();  // when all keepers have turned to that day
+  Status book_backups(Coverage& coverage);
 
  private:
   size_t index(int64_t minute) const { return static_cast<size_t>(minute - period_.begin); }
   bool in_period() const { return day_.begin >= period_.begin; }
   bool is_confined() const { return !report_.grouping.tenant.empty(); }
   bool is_wanted(const std::string& id) const { return !is_confined() || tenant_ids_.contains(id); }
-  bool counts_for_report(const std::string& tag) const {
-    return !is_confined() || tag == report_.grouping.tenant;
+  bool counts_for_report(const std::string& tenant) const {
+    return !is_confined() || tenant == report_.grouping.tenant;
   }
   Period window() const { return {day_.begin, day_.end + minutes_ahead}; }
 
@@ -182,26 +211,30 @@ class Bookkeeper {
         else
           book(head, volume, id, own, own);
       }
-      // Nothing else adds to these minutes of the row, and a day of sums takes 35 kB.
-      const auto own = accounts_.find(head);
-      if (report_.grouping.by == By::volume && own != accounts_.end()) own->second.close_day();
+      if (report_.grouping.by != By::volume) continue;
+      // Nothing else adds to these minutes of its rows, and a day of sums takes 46 kB.
+      for (auto own = accounts_.lower_bound({head, ""});
+           own != accounts_.end() && own->first.first == head; ++own)
+        own->second.close_day();
     }
     return {};
   }
 
-  // A snapshot without the tag has that of its volume, while that exists. One without a tenant was
-  // released, or is from before its volume had one.
+  // A snapshot without the tag has that of its volume, while that exists. That does not hold for
+  // the tenant: a snapshot without one was released, or is from before its volume had one.
   const std::string& key_of(const std::string& head, const Timeline::Minute& volume,
                             const Labels& labels, const std::string& tag) const {
     if (report_.grouping.by == By::volume) return head;
     if (report_.grouping.by == By::template_name) return labels.template_name;
-    if (report_.grouping.tag == cli::tenant_tag) return tag;
     return tag.empty() && volume.tag != nullptr ? *volume.tag : tag;
   }
 
-  Account& account_of(const std::string& key) {
-    const auto [at, is_new] = accounts_.try_emplace(key);
-    if (is_new) (report_.grouping.by == By::volume ? at->second.row.id : at->second.row.name) = key;
+  Account& account_of(const std::string& key, const std::string& tenant) {
+    const Grouping& grouping = report_.grouping;
+    const auto [at, is_new] = accounts_.try_emplace({key, grouping.has_tenants() ? tenant : ""});
+    if (!is_new) return at->second;
+    Row& row = at->second.row;
+    std::tie(grouping.by == By::volume ? row.id : row.name, row.tenant) = at->first;
     return at->second;
   }
 
@@ -216,8 +249,9 @@ class Bookkeeper {
         auto known = labelled.last_by(minute);
         if (!known) known = carried.labels ? carried.labels : labelled.first_after(minute);
         const Labels labels = known.value_or(Labels{});
-        if (!counts_for_report(labels.tag)) continue;
-        Account& account = account_of(key_of(head, volume.at(minute), labels, labels.tag));
+        if (!counts_for_report(labels.tenant)) continue;
+        Account& account =
+            account_of(key_of(head, volume.at(minute), labels, labels.tag), labels.tenant);
         if (!labels.is_snapshot) account.volumes.insert(id);
         if (account.row.name.empty()) name(account, labels, false, minute);
         for (size_t i = 0; i < counts.size(); ++i) account.row.counts[i] += counts[i];
@@ -243,32 +277,40 @@ class Bookkeeper {
   void book_space(const std::string& head, const Timeline& volume, const std::string& id,
                   const Timeline& own, Carried& carried) {
     const std::string no_tag;
-    const std::string* last_key = nullptr;
+    const std::string *last_key = nullptr, *last_tenant = nullptr;
     const Labels* last_labels = nullptr;
-    Account* account = nullptr;
-    int64_t last_as_volume = day_.begin - 1;
+    Account *account = nullptr, *account_as_volume = nullptr;
+    int64_t last_as_volume = 0;
     for (int64_t minute = day_.begin; minute < day_.end; ++minute) {
       const Timeline::Minute& seen = own.at(minute);
       if (seen.labels == nullptr || !told_[index(minute)]) continue;
       const std::string& tag = seen.tag ? *seen.tag : no_tag;
-      if (!counts_for_report(tag)) continue;
+      const std::string& tenant = seen.tenant ? *seen.tenant : no_tag;
+      if (!counts_for_report(tenant)) continue;
       const auto& key = key_of(head, volume.at(minute), *seen.labels, tag);
-      if (&key != last_key || seen.labels != last_labels) {
-        account = &account_of(key);
-        name(*account, *seen.labels, !seen.labels->is_snapshot, minute);
+      if (&key != last_key || &tenant != last_tenant || seen.labels != last_labels) {
+        account = &account_of(key, tenant);
+        // A tenant does not learn the name that another one has given to the volume.
+        const Labels* const of_head = is_confined() ? nullptr : volume.at(minute).labels;
+        name(*account, seen.labels->is_snapshot && of_head != nullptr ? *of_head : *seen.labels,
+             !seen.labels->is_snapshot, minute);
         if (!seen.labels->is_snapshot) account->volumes.insert(id);
         last_key = &key;
+        last_tenant = &tenant;
         last_labels = seen.labels;
       }
-      if (!seen.labels->is_snapshot) last_as_volume = minute;
+      if (!seen.labels->is_snapshot) {
+        account_as_volume = account;
+        last_as_volume = minute;
+      }
       const auto at = static_cast<size_t>(minute - day_.begin);
       account->add(seen.labels->is_snapshot ? in_snapshots : stored, at, seen.stored);
       if (!seen.labels->is_snapshot) account->add(provisioned, at, seen.provisioned);
       account->row.minutes_in_gaps += gaps_around(minute, carried.gaps_counted_to);
     }
     // The volume may have been in another source in between, and have come back with these labels.
-    if (account != nullptr && last_as_volume >= day_.begin)
-      name(*account, *own.at(last_as_volume).labels, true, last_as_volume);
+    if (account_as_volume != nullptr)
+      name(*account_as_volume, *own.at(last_as_volume).labels, true, last_as_volume);
   }
 
   // Minutes of the gaps that touch this one, and that were not counted before.
@@ -300,32 +342,57 @@ class Bookkeeper {
 };
 
 Status Bookkeeper::read_coverage(Coverage& coverage, const std::string& node_prefix) {
-  SP_TRY(const auto all, store_.read({R"(__name__="up",job=~"sp|sp-host")",
-                                      R"(__name__="sp_part_age_seconds",part="space")"},
-                                     period_));
-  if (all.empty())
+  told_.assign(index(period_.end), false);
+  std::vector<bool> asked = told_, failed = told_;
+  for (int64_t begin = period_.begin; begin < period_.end; begin += coverage_minutes_a_call) {
+    const Period part{begin, std::min(begin + coverage_minutes_a_call, period_.end)};
+    SP_TRY(const auto all,
+           store_.read({R"(__name__="up",job=~"sp|sp-host")", R"(__name__="sp_cluster_host_up")",
+                        R"(__name__="sp_part_age_seconds",part="space")"},
+                       part));
+    for (const Series& series : all) {
+      const std::string metric = series.label("__name__");
+      if (metric == "sp_cluster_host_up") continue;
+      auto& seen = metric == "up" ? asked : told_;
+      for (const Sample& sample : series.samples) seen[index(sample.ms / ms_a_minute)] = true;
+    }
+    for (const auto& [node, answers] : answers_of_nodes(all, part)) {
+      for (int64_t minute = part.begin; minute < part.end; ++minute) {
+        const Answer answer = answers[static_cast<size_t>(minute - part.begin)];
+        if (answer != Answer::missing && answer != Answer::failed) continue;
+        failed[index(minute)] = true;
+        ++report_.silent_minutes[node_prefix + node];
+      }
+    }
+  }
+  if (std::ranges::count(asked, true) + std::ranges::count(told_, true) == 0)
     return Error(Code::not_found,
                  fmt::format("the series have nothing of cluster {} from {} to {}: sp-watch "
                              "enable begins them, and a report needs a whole minute",
                              cluster_, minute_text(period_.begin), minute_text(period_.end)));
-  told_.assign(index(period_.end), false);
-  std::vector<bool> asked = told_, failed = told_;
-  for (const Series& series : all) {
-    const bool is_up = series.label("__name__") == "up";
-    for (const Sample& sample : series.samples) {
-      const size_t at = index(sample.ms / ms_a_minute);
-      (is_up ? asked : told_)[at] = true;
-      if (!is_up || sample.value != 0) continue;
-      failed[at] = true;
-      ++report_.silent_minutes[node_prefix + series.label("node")];
-    }
-  }
   for (size_t at = 0; at < told_.size(); ++at) {
     if (told_[at])
       coverage.some_space[at] = true;
     else
       coverage.space[at] = false;
     if (!asked[at] || failed[at]) coverage.operations[at] = false;
+  }
+  return {};
+}
+
+Status Bookkeeper::book_backups(Coverage& coverage) {
+  if (!in_period() || !report_.grouping.has_backups()) return {};
+  SP_TRY(const Backups backups, read_backups(store_, day_, report_.grouping.tenant));
+  for (size_t at = 0; at < backups.known.size(); ++at) {
+    const size_t in_all = index(day_.begin) + at;
+    if (backups.known[at] != Backups::Known::nothing) coverage.some_backups[in_all] = true;
+    if (backups.known[at] != Backups::Known::all_stores) coverage.backups[in_all] = false;
+  }
+  for (const auto& [whose, bytes] : backups.bytes) {
+    const auto& [tenant, template_name] = whose;
+    Account& account = account_of(report_.grouping.by == By::tenant ? "" : template_name, tenant);
+    for (size_t at = 0; at < bytes.size(); ++at)
+      if (bytes[at] != 0) account.add(in_backups, at, bytes[at]);
   }
   return {};
 }
@@ -384,7 +451,8 @@ Result<Report> make_report(const std::vector<Source>& sources, Period period,
   Report report{.period = period, .grouping = grouping};
   Accounts accounts;
   const std::vector<bool> all_minutes(static_cast<size_t>(period.minutes()), true);
-  Coverage coverage{all_minutes, all_minutes, std::vector<bool>(all_minutes.size())};
+  const std::vector<bool> no_minutes(all_minutes.size());
+  Coverage coverage{all_minutes, all_minutes, all_minutes, no_minutes, no_minutes};
   std::deque<Bookkeeper> keepers;
   for (const Source& source : sources) {
     report.cluster += (keepers.empty() ? "" : ", ") + source.cluster;
@@ -399,14 +467,19 @@ Result<Report> make_report(const std::vector<Source>& sources, Period period,
   for (int64_t day = period.begin - minutes_a_day; day < period.end; day += minutes_a_day) {
     for (Bookkeeper& keeper : keepers)
       SP_CHECK(keeper.turn_to({day, std::min(day + minutes_a_day, period.end)}));
-    for (Bookkeeper& keeper : keepers) SP_CHECK(keeper.book_day());
+    for (Bookkeeper& keeper : keepers) {
+      SP_CHECK(keeper.book_day());
+      SP_CHECK(keeper.book_backups(coverage));
+    }
     for (auto& [key, account] : accounts) account.close_day();
   }
+  report.backups_minutes = std::ranges::count(coverage.backups, true);
+  report.backups_mean_minutes = std::ranges::count(coverage.some_backups, true);
   for (auto& [key, account] : accounts) {
     account.row.volumes = static_cast<int64_t>(account.volumes.size());
     report.rows.push_back(std::move(account.row));
   }
-  std::ranges::sort(report.rows, {}, [](const Row& row) { return std::tie(row.name, row.id); });
+  std::ranges::stable_sort(report.rows, {}, grouping.splits_rows ? &Row::tenant : &Row::name);
   return report;
 }
 

@@ -1,9 +1,10 @@
-// Report: what volumes have used in a period, by volume, by the value of a tag, or by template.
+// Report: what volumes have used in a period, by volume, tenant, value of a tag, or template.
 //
 // The unit is the minute of the clock. A sample of space stands for its minute and for no other, so
 // a gap adds nothing and shows in the coverage. Operations belong to the minute of the sample that
-// shows them first. Both go to the name, tag and template that the volume had in that minute. So
-// the days of a month add up to the month. sp-usage(8) has the rules in full.
+// shows them first. Both go to the name, tenant, tag and template that the volume had in that
+// minute. So the parts of a period add up to it, and the rows of any grouping to the cluster.
+// sp-usage(8) has the rules in full.
 #pragma once
 #include <array>
 #include <cstdint>
@@ -16,13 +17,17 @@
 
 namespace sp::usage {
 
-enum class By { volume, tag, template_name };
+enum class By { volume, tenant, tag, template_name };
 struct Grouping {
   By by = By::volume;
-  std::string tag;
-  // If not empty, only the minutes count in which a volume or snapshot had this tenant, and
-  // `tag` must be empty or the tag of tenants.
+  std::string tag{};         // of By::tag
+  bool splits_rows = false;  // of tags and templates by tenant
+  // If not empty, only the minutes count in which a volume or snapshot had this tenant.
   std::string tenant{};
+
+  bool has_tenants() const { return splits_rows || by == By::volume || by == By::tenant; }
+  // The bytes in stores are known only by tenant and template.
+  bool has_backups() const { return by == By::tenant || by == By::template_name; }
 };
 
 // Names of the counters, between "sp_volume_" and "_total".
@@ -30,7 +35,7 @@ constexpr std::array<const char*, 5> counter_names{"read_ops", "write_ops", "rea
                                                    "write_bytes", "discard_ops"};
 using Counts = std::array<uint64_t, counter_names.size()>;
 
-enum Measure : uint8_t { provisioned, stored, in_snapshots, measure_count };
+enum Measure : uint8_t { provisioned, stored, in_snapshots, in_backups, measure_count };
 
 struct Space {
   long double byte_minutes = 0;
@@ -43,6 +48,7 @@ struct Row {
   std::string id;    // by volume only
   std::string name;  // of a volume its last one; empty: no such tag, no template, or not known
   std::string template_name;  // by volume only: the last one
+  std::string tenant;         // empty: none, or the row is of all tenants
   int64_t volumes = 0;
   std::array<Space, measure_count> space;
   // Minutes without any figure of space next to which a volume or snapshot was there, summed.
@@ -57,8 +63,10 @@ struct Report {
   int64_t space_minutes = 0;                      // in which the cluster told of its space
   int64_t mean_minutes = 0;                       // the same, but of several clusters any one
   int64_t operations_minutes = 0;                 // in which all nodes answered
-  std::map<std::string, int64_t> silent_minutes;  // by node
-  std::vector<Row> rows;                          // by name
+  int64_t backups_minutes = 0;                    // in which all stores were counted
+  int64_t backups_mean_minutes = 0;               // in which any cluster told of its stores
+  std::map<std::string, int64_t> silent_minutes;  // by node or host
+  std::vector<Row> rows;                          // by name; if they are split, first by tenant
 };
 
 struct Source {

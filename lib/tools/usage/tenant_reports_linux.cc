@@ -3,7 +3,6 @@
 #include "api/errors.h"
 #include "platform/io/waits.h"
 #include "tools/cli/api_access.h"
-#include "tools/cli/tenant_tag.h"
 #include "tools/usage/print.h"
 
 namespace sp::usage {
@@ -14,9 +13,10 @@ namespace {
 constexpr auto tenant_series_patience = std::chrono::seconds(20);
 
 Grouping tenant_grouping(const api::SpTenantUsage& request) {
-  if (request.by == "volume") return {By::volume, "", request.name};
-  if (request.by == "template") return {By::template_name, "", request.name};
-  return {By::tag, cli::tenant_tag, request.name};
+  const By by = request.by == "volume"     ? By::volume
+                : request.by == "template" ? By::template_name
+                                           : By::tenant;
+  return {.by = by, .splits_rows = by == By::template_name, .tenant = request.name};
 }
 
 Result<std::string> tenant_answer(const cli::Config& config, Period period,
@@ -39,9 +39,8 @@ TenantReports::~TenantReports() {
 
 Task<Result<std::string>> TenantReports::report(api::SpTenantUsage request) {
   const int64_t now_s = clock_.wall_ms() / 1000;
-  const std::string month = request.month.empty() ? "this" : request.month;
-  SP_CO_TRY(const Period period,
-            request.day.empty() ? parse_month(month, now_s) : parse_day(request.day, now_s));
+  const PeriodWords words{request.day, request.month, request.from, request.to};
+  SP_CO_TRY(const Period period, parse_period(words, now_s));
   if (running_.contains(request.name))
     co_return api::error_named(api::names::busy,
                                "another usage report of this tenant is running: try again");

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "tools/cli/tenant_tag.h"
+
 namespace sp::usage {
 
 namespace {
@@ -55,10 +57,11 @@ Timeline::Timeline(Period minutes, const std::vector<const Series*>& series)
     : period_(minutes), minutes_(static_cast<size_t>(minutes.minutes())) {
   for (const Series* one : series) {
     if (one->label("__name__") != "sp_volume_info") continue;
-    const Labels& labels = labels_.emplace_back(
-        Labels{one->label("name"), one->label("template"), "", one->label("kind") == "snapshot"});
+    const Labels& labels = labels_.emplace_back(Labels{one->label("name"), one->label("template"),
+                                                       "", "", one->label("kind") == "snapshot"});
     for (const Sample& sample : one->samples)
-      if (sample.ms > slot(sample).ms) slot(sample) = {&labels, nullptr, sample.ms, {}, {}};
+      if (sample.ms > slot(sample).ms)
+        slot(sample) = {&labels, nullptr, nullptr, sample.ms, {}, {}};
   }
   for (const Series* one : series) {
     const std::string metric = one->label("__name__");
@@ -69,11 +72,12 @@ Timeline::Timeline(Period minutes, const std::vector<const Series*>& series)
     const bool is_tag = metric == "sp_volume_tag", is_stored = metric == "sp_volume_stored_bytes";
     if (!is_tag && !is_stored && metric != "sp_volume_provisioned_bytes") continue;
     const std::string* tag = one->labels["value"].text();
+    const bool is_tenant = one->label("tag") == cli::tenant_tag;
     for (const Sample& sample : one->samples) {
       Minute& minute = slot(sample);
       if (sample.ms != minute.ms) continue;
       if (is_tag)
-        minute.tag = tag;
+        (is_tenant ? minute.tenant : minute.tag) = tag;
       else
         (is_stored ? minute.stored : minute.provisioned) = static_cast<uint64_t>(sample.value);
     }
@@ -92,7 +96,7 @@ std::optional<Labels> Timeline::labels_at(int64_t minute) const {
   const Minute& seen = at(minute);
   if (seen.labels == nullptr) return {};
   return Labels{seen.labels->name, seen.labels->template_name, seen.tag ? *seen.tag : "",
-                seen.labels->is_snapshot};
+                seen.tenant ? *seen.tenant : "", seen.labels->is_snapshot};
 }
 
 std::optional<Labels> Timeline::last_by(int64_t minute) const {

@@ -16,7 +16,7 @@ namespace sp::usage {
 
 // What a volume is called and where it belongs.
 struct Labels {
-  std::string name, template_name, tag;
+  std::string name, template_name, tag, tenant;
   bool is_snapshot = false;  // a volume may be frozen into one
 };
 
@@ -33,7 +33,7 @@ class Timeline {
  public:
   struct Minute {
     const Labels* labels = nullptr;  // null: it was not seen
-    const std::string* tag = nullptr;
+    const std::string *tag = nullptr, *tenant = nullptr;
     int64_t ms = 0;  // of the scrape that counts: the last one
     std::optional<uint64_t> provisioned, stored;
   };

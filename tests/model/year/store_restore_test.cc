@@ -1,7 +1,9 @@
 // Single stories of a store on the day of a restore: objects are damaged, lost or archived, a prune
 // runs meanwhile, and a policy ends the backups.
+#include "backup/stores/damage_record.h"
 #include "backup/stores/in_use.h"
 #include "backup/stores/stored_device.h"
+#include "backup/volumecare/store_bytes.h"
 #include "block_source.h"
 #include "model/year/shop.h"
 
@@ -66,6 +68,57 @@ TEST_CASE("a changed byte of a part costs at most the blocks of that part, and n
   }
   CHECK_GT(harmless, 0);
   CHECK_GT(harmful, 0);
+}
+
+TEST_CASE("the bill has the bytes in a store after each upload and prune, by owner and template") {
+  Shop shop;
+  const auto billed = [&] {
+    const auto facts = check::look_at_care(shop.berlin);
+    REQUIRE(facts.ok());
+    CHECK_FALSE(facts->has_uncounted_store);
+    std::map<std::string, uint64_t> tenants;
+    for (const auto& row : facts->stored) {
+      CHECK(row.template_name == shop.berlin.cluster.map().find_volume("data")->template_name);
+      tenants[row.tenant] += row.bytes;
+    }
+    return tenants;
+  };
+  const auto bytes_in_store = [&] {
+    uint64_t bytes = 0;
+    for (const std::string& path : parts_in(shop.backups.store))
+      bytes += shop.backups.store.objects[path].content.size();
+    return bytes;
+  };
+  const auto count = [&] {
+    const auto home = shop.berlin.home();
+    auto task = stores::count_listed_points(*home, store_name, shop.backups.store);
+    REQUIRE_EQ(trouble(shop.berlin.cluster.calendar().wait(std::move(task))), "");
+  };
+  using Bill = std::map<std::string, uint64_t>;
+  CHECK(billed().empty());
+  shop.add_chain(2);
+  count();
+  const uint64_t of_nobody = bytes_in_store();
+  CHECK(billed() == Bill{{"", of_nobody}});
+  shop.post(shop.berlin, "SpTenantCreate", R"({"name":"acme","generation":1})");
+  for (const char* const name : {"root", "data"})
+    shop.post(shop.berlin, std::string("SpVolumeSetTenant/") + name,
+              R"({"tenant":"acme","merge":true})");
+  shop.add_chain(2);
+  count();
+  const uint64_t of_acme = bytes_in_store() - of_nobody;
+  CHECK(billed() == Bill{{"", of_nobody}, {"acme/1", of_acme}});
+  shop.pass(days(8));
+  const std::string before_prune = shop.berlin.read(care::store_bytes_bucket)->value(store_name);
+  REQUIRE_EQ(shop.left_after_prune(), 2);
+  CHECK(billed() == Bill{{"acme/1", of_acme}});
+  // As after a prune that was killed.
+  shop.store(shop.berlin, care::store_bytes_bucket, {{store_name, before_prune}});
+  count();
+  CHECK(billed() == Bill{{"acme/1", of_acme}});
+  // As after an upgrade.
+  shop.store(shop.berlin, care::store_bytes_bucket, {{store_name, ""}});
+  CHECK(check::look_at_care(shop.berlin)->has_uncounted_store);
 }
 
 TEST_CASE("an open backup reads an object again that was repaired") {

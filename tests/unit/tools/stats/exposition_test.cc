@@ -96,7 +96,8 @@ check::CareFacts some_care() {
           .last_run = check::CareFacts::Run{100, true, ""},
           .sites = {{"paris", true, 50, "no route", {"vm1 differs"}}, {"rome", true, 0, ""}},
           .lags = {{"paris", "vm1", false, 70, 60}, {"paris", "vm1", true, 5, 60}},
-          .plans = {{"shop", true, 40, 86400, false, "paris", true, 1}}};
+          .plans = {{"shop", true, 40, 86400, false, "paris", true, 1}},
+          .stored = {{"vault", "acme/1", "fast", 7}}};
 }
 
 }  // namespace
@@ -241,6 +242,8 @@ TEST_CASE("a failed test of a plan is none, and a site that was never called is 
   for (const char* name : {"sp_care_ended", "sp_site_unknown", "sp_site_bad_copies"})
     CHECK_EQ(values_of(samples, name), Numbers{1});
   CHECK_EQ(values_of(samples, "sp_care_entities"), Numbers{2, 1, 1, 2});
+  CHECK_EQ(values_of(samples, "sp_store_bytes", {{"tenant", "acme/1"}, {"template", "fast"}}),
+           Numbers{7});
   facts.problems.push_back({"", "line 3"});
   CHECK_EQ(values_of(care_samples(berlin, facts), "sp_care_config_valid"), Numbers{0});
 }
