@@ -195,6 +195,7 @@ void Servers::received(Link& link, wire::Message message) {
   if (link.heard - slot.since >= limits::request_timeout / 2) link.answered_late = link.heard;
   Reply reply = std::move(slot.reply);
   link.free_slots.push_back(index);
+  reply_protocol_ = link.connection->protocol();
   pump(link);
   replying_ = &link;
   reply.call_once(std::move(message));

@@ -68,6 +68,8 @@ class Servers {
   void follow_addresses(const map::Map& map);
   // The reply that is being handled has block data that changed on its way.
   void note_garbled_reply();
+  // That of the connection which has brought the reply that is being handled.
+  uint8_t reply_protocol() const { return reply_protocol_; }
   // Gives up connections to servers that the map knows to be down or started anew.
   void map_changed(const map::Map& map);
   // Requests end without an answer: where a server has to be gone round and no other one is
@@ -172,6 +174,7 @@ class Servers {
   std::unique_ptr<wire::Networks> networks_;
   Meters meters_{host_.clock, networks_.get()};
   Link* replying_ = nullptr;  // the link of the newest reply
+  uint8_t reply_protocol_ = 0;
   std::map<ServiceId, std::unique_ptr<Link>> links_;
   std::map<std::pair<DiskId, bool>, std::shared_ptr<ReadChoice>> read_choices_;
   uint64_t detour_last_ = 0;                                                 // number given to one

@@ -38,6 +38,7 @@ class Count final : public UsageCount {
     uint32_t modulus = 0;  // of the set, when the walk was last continued
   };
   using Rows = std::vector<wire::Usage>;
+  using MaybeReply = std::optional<wire::UsageReply>;  // none: it is malformed
 
   Task<> count_while_asked() {
     while (!next_.empty()) {
@@ -78,8 +79,7 @@ class Count final : public UsageCount {
   Task<Status> walk_set(Walk& walk) {
     // The set may be deleted with its template.
     for (uint32_t waits = 0; member_.map().sets.contains(walk.set);) {
-      SP_AWAIT(const wire::Message message, ask_primary(walk));
-      const auto reply = wire::decode<wire::UsageReply>(message.body, wire::protocol_newest);
+      SP_AWAIT(const MaybeReply reply, ask_primary(walk));
       if (!reply) co_return Error(Code::invalid, "a malformed answer");
       if (reply->status == wire::DataStatus::ok) {
         add_reply(walk.set, *reply);
@@ -97,7 +97,7 @@ class Count final : public UsageCount {
     co_return {};
   }
 
-  Task<Result<wire::Message>> ask_primary(Walk& walk) {
+  Task<Result<MaybeReply>> ask_primary(Walk& walk) {
     const map::Map& map = member_.map();
     // Half of the objects that are still to be counted have gone to another set.
     while (walk.modulus < map::modulus_of(map, walk.set)) {
@@ -113,8 +113,15 @@ class Count final : public UsageCount {
     wire::Message message;
     message.type = wire::MessageType::ask_usage;
     message.body = wire::encode(wire::AskUsage{walk.set, row.epoch, walk.after});
-    return Task<Result<wire::Message>>::from_callback(
-        [&](auto done) { servers_->request(*server, 0, std::move(message), done); });
+    // A reply may come after this object is gone, but only from `servers` itself.
+    client::Servers* const servers = servers_.get();
+    return Task<Result<MaybeReply>>::from_callback([&](auto done) {
+      servers->request(
+          *server, 0, std::move(message), [servers, done](Result<wire::Message> reply) {
+            if (!reply.ok()) return done(reply.error());
+            done(wire::decode<wire::UsageReply>(reply->body, servers->reply_protocol()));
+          });
+    });
   }
 
   void add_reply(SetId set, const wire::UsageReply& reply) {
