@@ -35,7 +35,7 @@ int main(int argc, char** argv) {
     return change(name, help, work)
         .argument("ENTITY", v.entity, entity)
         .argument("POINT", v.point,
-                  "The time or slot of the point, as 'status' prints it, or 'latest'.");
+                  "The time or slot of the point, as 'status' prints it, 'latest' or before:TIME.");
   };
 
   change("config", "Show, edit, check or set the policies.", vcctl::config)
@@ -82,7 +82,14 @@ int main(int argc, char** argv) {
   of_point("clone", "Create new volumes from a recovery point, for example to inspect it.",
            vcctl::clone)
       .text("--suffix", "TEXT", v.suffix,
-            "Suffix for the names of the new volumes (default -clone).");
+            "Suffix for the names of the new volumes (default -clone).")
+      .text("--tenant", "NAME", v.tenant,
+            "Give the new volumes to this tenant (default: the tenant of the point).")
+      .flag("--no-tenant", v.no_tenant, "Give the new volumes to no tenant.")
+      .check([&]() -> Status {
+        if (v.tenant.empty() || !v.no_tenant) return {};
+        return Error(Code::invalid, "give either --tenant or --no-tenant");
+      });
   of_point("forget",
            "Delete a recovery point, or with 'all' every point of a deleted virtual machine.",
            vcctl::forget)

@@ -284,7 +284,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-top servers") printf '%s\n' --help ;;
     "sp-top nodes") printf '%s\n' --help ;;
     "sp-top threads") printf '%s\n' --help ;;
-    "sp-usage ") printf '%s\n' '--config=PATH' --csv '--day=DAY' --exact '--format=table|tsv|json' --help --json '--month=MONTH' --no-header '--node=N' --show-config '--timeout=DURATION' --version '--with=FILE' ;;
+    "sp-usage ") printf '%s\n' --by-tenant '--config=PATH' --csv '--day=DAY' --exact '--format=table|tsv|json' '--from=TIME' --help --json '--month=MONTH' --no-header '--node=N' --show-config '--timeout=DURATION' '--to=TIME' --version '--with=FILE' ;;
     "sp-usage volumes") printf '%s\n' --help ;;
     "sp-usage tag") printf '%s\n' --help ;;
     "sp-usage tenants") printf '%s\n' --help ;;
@@ -299,7 +299,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-vcctl hold") printf '%s\n' --dry-run --help ;;
     "sp-vcctl release") printf '%s\n' --dry-run --help ;;
     "sp-vcctl revert") printf '%s\n' --dry-run --help --no-undo --yes ;;
-    "sp-vcctl clone") printf '%s\n' --dry-run --help '--suffix=TEXT' ;;
+    "sp-vcctl clone") printf '%s\n' --dry-run --help --no-tenant '--suffix=TEXT' '--tenant=NAME' ;;
     "sp-vcctl forget") printf '%s\n' --dry-run --help --yes ;;
     "sp-vcctl end") printf '%s\n' --dry-run --help --yes ;;
     "sp-volume ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;

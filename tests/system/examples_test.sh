@@ -92,4 +92,36 @@ io data "write -P 9 64k 4k"
 sp-snap create data@c >/dev/null
 "$examples/compare-snapshots.sh" data@a data@b
 expect 1 "$examples/compare-snapshots.sh" data@b data@c
+# A masked copy of a customer's database, for another tenant. The customer is at its quota.
+if "$examples/local-cluster.sh" check-devices; then
+  export DEVICES=$dir/dev-here
+  mkdir -p "$dir/files/var"
+  sqlite3 "$dir/files/var/shop.db" "PRAGMA secure_delete = OFF; CREATE TABLE people (id, email); CREATE INDEX by_email ON people (email);
+    INSERT INTO people SELECT value, 'private-' || value FROM generate_series(1, 2000); DELETE FROM people WHERE id > 1000; ANALYZE" >/dev/null
+  mkfs.ext4 -q -d "$dir/files" "$dir/shop.raw" 16M >/dev/null
+  sp-volume import shop "$dir/shop.raw" --template demo >/dev/null
+  sp-tenant create acme --max-volumes 1 >/dev/null
+  sp-tenant create dev >/dev/null
+  sp-tenant assign acme shop >/dev/null
+  sp-vcctl take shop >/dev/null
+  masked() { "$examples/masked-copy.sh" shop before:2999-01-01 var/shop.db "$dir/mask" masked demo dev; }
+  echo "UPDATE persons SET email = id;" >"$dir/mask"
+  expect 1 masked
+  echo "UPDATE people SET email = 'public-' || id;" >"$dir/mask"
+  expect 0 masked
+  sp-volume export masked "$dir/masked.raw"
+  grep -qa private- "$dir/shop.raw" && ! grep -qa private- "$dir/masked.raw" || fail "the masked copy has old values"
+  debugfs -R "dump var/shop.db $dir/masked.db" "$dir/masked.raw" 2>/dev/null
+  same "$(sqlite3 "$dir/masked.db" "SELECT count(*) FROM people WHERE email = 'public-' || id")" 1000 "masked rows"
+  same "$({ sp-volume list; sp-volume deleted; } | grep -c masking)" 0 "clones that are left"
+  expect 0 sp-vcctl clone shop latest
+  grep -q "above its quota" "$dir/errors" || fail "a clone beyond the quota is not mentioned"
+  expect 0 sp-vcctl clone shop latest --suffix=-dev --tenant dev
+  expect 0 sp-vcctl clone shop latest --suffix=-own --no-tenant
+  expect 2 sp-vcctl clone shop latest --tenant dev --no-tenant
+  expect 3 sp-vcctl clone shop latest --suffix=-x --tenant nobody
+  expect 2 sp-vcctl forget shop before:2999-01-01 --yes
+  same "$(sp-volume list --json | jq -c 'map(select(.name | test("^(shop|masked)")) | [.name, .tenant // ""]) | sort')" \
+    '[["masked","dev"],["shop","acme"],["shop-clone","acme"],["shop-dev","dev"],["shop-own",""]]' "the tenants of the clones"
+fi
 echo "examples_test: ok"

@@ -50,14 +50,14 @@ bool Restorer::shares_tenants_with_sender(const care::Row& snapshot) const {
          });
 }
 
-Task<Result<std::string>> Restorer::clone(care::Row snapshot, std::string name, care::Tags tags,
-                                          std::string tenant) {
+Task<Result<std::string>> Restorer::create_for(care::Row snapshot, std::string name,
+                                               care::Tags tags, std::optional<std::string> tenant) {
   SP_AWAIT_CHECK(session_.keep_lock());
   api::VolumeCreate create{.name = name,
                            .parent = "~" + snapshot.global_id,
                            .limits = limits_in_tag(snapshot),
-                           .tags = {tags.begin(), tags.end()}};
-  if (!tenant.empty()) create.tenant = tenant;
+                           .tags = {tags.begin(), tags.end()},
+                           .tenant = tenant};
   // Only a volume that takes the place of the original needs a copy on the original's template.
   const std::string home(snapshot.tag(care::tag::home));
   const bool returns = !home.empty() && tags.contains(care::tag::id);
@@ -74,6 +74,8 @@ Task<Result<std::string>> Restorer::clone(care::Row snapshot, std::string name, 
           made->name, snapshot.template_name, home, why));
   }
   if (!made.ok()) co_return made.error();
+  if (tags.contains(clone_of_tag) && !made->note.empty())
+    session_.warn(fmt::format("volume {}: {}", made->name, made->note));
   co_return made->global_id;
 }
 
@@ -81,20 +83,20 @@ Task<Result<std::string>> Restorer::create(care::Row snapshot, std::string name,
                                            const care::Entity* machine) {
   // A clone gets the tenant of its snapshot.
   if (purpose_ == Purpose::rehearsal || !snapshot.tenant.is_none())
-    SP_AWAIT_RETURN(clone(snapshot, name, tags, ""));
+    SP_AWAIT_RETURN(create_for(snapshot, name, tags, std::nullopt));
   const map::Owner owner = care::owner_to_restore(estate_, snapshot);
   if (machine != nullptr && machine->identity.owner != owner)
     session_.warn(
         fmt::format("the volume of {} does not get the tenant of {}; see 'sp-tenant assign'",
                     snapshot.name, machine->name));
-  if (owner.is_none()) SP_AWAIT_RETURN(clone(snapshot, name, tags, ""));
+  if (owner.is_none()) SP_AWAIT_RETURN(create_for(snapshot, name, tags, std::nullopt));
   const bool is_of_tenant = machine != nullptr && machine->volumes[0].tenant == owner;
   Status given = Error(Code::refused, "that is a tenant of another site");
   if (is_of_tenant || shares_tenants_with_sender(snapshot)) {
     SP_AWAIT_VALUE(given, check_owner(owner));
   }
   if (given.ok()) {
-    SP_AWAIT_VALUE(auto id, clone(snapshot, name, tags, owner.name));
+    SP_AWAIT_VALUE(auto id, create_for(snapshot, name, tags, owner.name));
     if (id.ok()) co_return id;
     given = id.error();
   }
@@ -103,7 +105,7 @@ Task<Result<std::string>> Restorer::create(care::Row snapshot, std::string name,
       (code != Code::no_space || purpose_ != Purpose::plan))
     co_return given.error();
   tags[map::owner_tag] = map::owner_to_tag(owner);
-  SP_AWAIT(std::string id, clone(snapshot, name, tags, ""));
+  SP_AWAIT(std::string id, create_for(snapshot, name, tags, std::nullopt));
   session_.warn(fmt::format(
       "volume {0} is restored without its tenant '{1}' ({2}); 'sp-tenant assign {1} {0}' "
       "gives it to that tenant",

@@ -53,7 +53,8 @@ SP_FIELDS(OpenCut::Item, F(volume), F(name), F(tags), F(delete_at_s))
 SP_FIELDS(OpenCut, F(items), F(created_ms))
 SP_FIELDS(CloseCut, F(cut), F(taken))
 SP_FIELDS(CloneVolume, F(snapshot), F(name), F(size_bytes), F(limits), F(tags), F(created_ms),
-          v.since(9, "tenant", c.tenant))
+          v.since(9, "tenant", c.tenant), v.since(12, "has_no_tenant", c.has_no_tenant),
+          v.since(12, "passes_quota", c.passes_quota))
 SP_FIELDS(RevertVolume, F(volume), F(snapshot))
 SP_FIELDS(UpdateSnapshot, F(snapshot), F(delete_at_s))
 SP_FIELDS(SpliceLayers, F(layers))

@@ -37,7 +37,9 @@ struct CloneVolume {
   Limits limits;
   std::map<std::string, std::string> tags;
   int64_t created_ms = 0;
-  std::string tenant{};  // empty: that of the snapshot
+  std::string tenant{};        // empty: that of the snapshot
+  bool has_no_tenant = false;  // with an empty `tenant`: not that of the snapshot either
+  bool passes_quota = false;   // it may bring its tenant above the quota
 };
 // The content becomes that of the snapshot, which is one of the same root. Refused while attached.
 struct RevertVolume {

@@ -196,7 +196,7 @@ Status apply_one(Draft& draft, const CloneVolume& command) {
   row.name = command.name;
   row.size_bytes = size_bytes;
   row.created_ms = command.created_ms;
-  if (!command.tenant.empty()) row.tenant = command.tenant;
+  if (!command.tenant.empty() || command.has_no_tenant) row.tenant = command.tenant;
   row.limits = wanted_limits(draft, command.limits, source.limits);
   row.tags.clear();
   for (const auto& [key, value] : command.tags)

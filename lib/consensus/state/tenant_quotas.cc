@@ -37,6 +37,8 @@ Status check_tenant_quotas(const Draft& draft, const Command& command) {
   if (command.is<DeleteVolume, TrashVolume>()) return {};
   // PrepareArrival has reserved the quota, and what was handed over cannot be refused.
   if (command.is<Arrive, BeginCopy>()) return {};
+  const auto* const clone = command.get_if<CloneVolume>();
+  const bool passes_quota = clone != nullptr && clone->passes_quota;
   const Map& map = draft.map();
   std::map<std::string, TenantUsage> added;
   for (const auto& [id, before] : draft.rows_before().of<Volume>()) {
@@ -57,7 +59,7 @@ Status check_tenant_quotas(const Draft& draft, const Command& command) {
   for (const auto& [name, growth] : added) {
     const Tenant* const tenant = draft.find<Tenant>(name);
     if (tenant == nullptr) return no_tenant(name);
-    SP_CHECK(check_growth(map, *tenant, growth));
+    if (!passes_quota) SP_CHECK(check_growth(map, *tenant, growth));
   }
   return {};
 }

@@ -28,6 +28,7 @@ namespace sp::mgmt {
 namespace {
 
 constexpr int64_t base_snapshot_kept_ms = 600'000;  // the one that VolumeCreate with baseOn takes
+constexpr uint32_t level_of_free_clones = 12;       // of CloneVolume::passes_quota
 
 const map::Tenant* calling_tenant(const Context& context) {
   return tenant_of(context.map(), context.caller());
@@ -174,6 +175,15 @@ void impose_limits(const Context& context, const map::Volume& source, const std:
     clone.limits = context.map().templates.at(home).limits;
 }
 
+// An administrator can always look into a recovery point. A volume that takes the place of the
+// original is there to stay, so it needs the quota.
+bool may_pass_quota(const Context& context, const map::Volume& source,
+                    const map::CloneVolume& clone) {
+  return context.caller().role == Role::admin && source.tags.contains(care::tag::slot) &&
+         map::is_snapshot(context.map(), source.id) && !clone.tags.contains(care::tag::id) &&
+         context.map().cluster.feature_level >= level_of_free_clones;
+}
+
 // If this fails, the date of the snapshot deletes it.
 Task<> drop_base(Context& context, VolumeId snapshot) {
   const map::Command deletion = map::DeleteVolume{snapshot};
@@ -189,6 +199,9 @@ Reply create_clone(Context& context, VolumeCreate request, Fields& faults) {
   map::CloneVolume clone = clone_of(faults, context.map(), request, *source, home);
   SP_CO_CHECK(faults.finish());
   impose_limits(context, *source, home, clone);
+  clone.has_no_tenant =
+      clone.tenant.empty() && !source->tenant.empty() && !context.json()["tenant"].is_null();
+  clone.passes_quota = may_pass_quota(context, *source, clone);
   map::OpenCut base{.created_ms = context.time_ms()};
   if (is_of_volume) {
     SP_CO_CHECK(check_command(context, clone));
@@ -213,6 +226,10 @@ Reply create_clone(Context& context, VolumeCreate request, Fields& faults) {
   SP_CO_TRY(const map::Volume* const volume, made);
   VolumeCreated answer = answer_created(context.map(), *volume);
   if (is_of_volume) answer.auto_name = base.items[0].name;
+  if (clone.passes_quota && !volume->tenant.empty() &&
+      !map::check_quota_for(context.map(), volume->tenant, {}).ok())
+    context.note(fmt::format("tenant '{}' is above its quota, and cannot grow until it is below",
+                             volume->tenant));
   if (volume->template_name == home) co_return encode(answer);
 
   const map::MoveVolume move{

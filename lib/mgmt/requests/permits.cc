@@ -325,6 +325,9 @@ Status check_command(Context& context, const map::Command& command) {
   // check_reassignment() has judged these.
   if (command.is<Reassign, ReassignBeside, OfferDetach>()) return {};
   if (caller.role == Role::host) return forbid(context, "may only attach and detach");
+  if (const auto* clone = command.get_if<CloneVolume>();
+      clone != nullptr && clone->has_no_tenant && caller.role != Role::admin)
+    return forbid(context, "may not choose a tenant, which needs the role admin");
   if (caller.is_confined()) SP_CHECK(forbid(context, TenantPermits(context).why_not(command)));
   if (caller.role != Role::admin)
     SP_CHECK(forbid(context, why_points_need_admin(context.map(), command)));

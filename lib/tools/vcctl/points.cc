@@ -178,6 +178,7 @@ Status check_all_deleted(Cluster& cluster, const Chosen& chosen,
 }
 
 Status forget_points(Cluster& cluster, const Values& v) {
+  SP_CHECK(care::check_fit_to_delete(v.point));
   SP_TRY(const Chosen chosen, choose(cluster, v, false));
   SP_TRY(const auto points,
          care::find_points(chosen.view.estate, chosen.entity, v.point, v.entity));
@@ -286,10 +287,14 @@ Status clone(Cluster& cluster, const Values& v) {
   }
   if (const std::string why = care::unfrozen_reason_of(point); !why.empty())
     warn(care::unfrozen_warning(why));
-  const care::Tags tags = {{care::tag::policy, care::no_policy}, {"vc-clone-of", point.slot}};
+  const care::Tags tags = {{care::tag::policy, care::no_policy},
+                           {keeper::clone_of_tag, point.slot}};
   Restorer restorer(cluster.session(), chosen.view.estate, Restorer::Purpose::restore);
   for (size_t i = 0; i < told.names.size() && !v.dry_run; ++i) {
-    const auto made = restorer.create(*part.snapshots[i], told.names[i], tags).take();
+    const care::Row& snapshot = *part.snapshots[i];
+    const auto made = v.tenant.empty() && !v.no_tenant
+                          ? restorer.create(snapshot, told.names[i], tags).take()
+                          : restorer.create_for(snapshot, told.names[i], tags, v.tenant).take();
     if (made.ok()) continue;
     while (i-- > 0)
       if (const Status gone = cluster.remote().remove_leftover(told.names[i]); !gone.ok())

@@ -13,6 +13,8 @@ struct Values {
   std::string site;          // of `end`
   std::string entity, point, reason, suffix = "-clone";
   bool no_undo = false;  // of `revert`
+  std::string tenant;    // of `clone`
+  bool no_tenant = false;
   std::optional<uint64_t> if_version, days;
   bool dry_run = false, yes = false, force = false, if_active = false;
 };

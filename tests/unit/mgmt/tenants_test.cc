@@ -57,6 +57,33 @@ TEST_CASE("a full quota stops neither recovery points nor moves") {
   CHECK(bench.done(acme, "GET VolumesList").elements().size() == 1);
 }
 
+TEST_CASE("only an administrator clones a recovery point beyond the quota, or for no tenant") {
+  TokenBench bench;
+  bench.agree(map::RaiseFeatureLevel{12});
+  const std::string acme = bench.tenant("acme", ",'maxVolumes':1");
+  const std::string cloud = bench.token("cloud", "'role':'volumes'");
+  bench.done(acme, "POST VolumeCreate", TokenBench::volume("a"));
+  bench.done(acme, "POST VolumeSnapshot/a", "{'name':'shot'}");
+  bench.done(bench.first, "POST VolumeSnapshot/a", "{'name':'point','tags':{'vc-slot':'1'}}");
+  const auto clone = [&](const std::string& token, const std::string& members) {
+    return bench.outcome(token, "POST VolumeCreate", "{" + members + "}");
+  };
+  CHECK(clone(acme, "'parent':'point'") == "insufficientResources");
+  CHECK(clone(cloud, "'parent':'point'") != "ok");
+  CHECK(clone(cloud, "'parent':'point','tenant':''") == "forbidden");
+  CHECK(clone(bench.first, "'parent':'shot'") == "noSpace");
+  CHECK(clone(bench.first, "'parent':'point','tags':{'vc-id':'a.b.1'}") == "noSpace");
+
+  CHECK(clone(bench.first, "'name':'free','parent':'shot','tenant':''") == "ok");
+  CHECK(bench.row("free").tenant.empty());
+  CHECK(clone(cloud, "'baseOn':'free','tenant':''") == "ok");
+  const Value made = bench.done(bench.first, "POST VolumeCreate", "{'name':'b','parent':'point'}");
+  CHECK(made["note"].text_or_empty().starts_with("tenant 'acme' is above its quota"));
+  CHECK(bench.row("b").tenant == "acme");
+  CHECK(bench.outcome(acme, "POST VolumeCreate", TokenBench::volume("c")) ==
+        "insufficientResources");
+}
+
 TEST_CASE("a revert that could not keep the size within the quota changes nothing") {
   TokenBench bench;
   const std::string acme = bench.tenant("acme", "");

@@ -259,6 +259,17 @@ TEST_CASE("an eviction across a broken link needs level 12, and stays one") {
   CHECK(decoded->get<SetEvict>().is_cut_off);
 }
 
+TEST_CASE("a clone without a tenant or beyond a quota needs level 12, and stays one") {
+  for (const bool passes_quota : {false, true}) {
+    const CloneVolume clone{.has_no_tenant = !passes_quota, .passes_quota = passes_quota};
+    CHECK_EQ(feature_level_of(clone), 12);
+    const auto decoded = decode(encode(Command(clone)));
+    REQUIRE(decoded);
+    CHECK_EQ(decoded->get<CloneVolume>().has_no_tenant, !passes_quota);
+    CHECK_EQ(decoded->get<CloneVolume>().passes_quota, passes_quota);
+  }
+}
+
 TEST_CASE("the fields of level 12 keep their bytes") {
   Map map = full_map();
   map.cluster.feature_level = 12;
