@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "api/calls/volumes.h"
+#include "tools/cli/filter_options.h"
 #include "tools/cli/member_scope.h"
 #include "tools/cli/snapshots.h"
 #include "tools/cli/volume_options.h"
@@ -22,8 +23,10 @@ namespace {
 struct Values {
   std::string name, name_new;
   api::VolumeCreate create;
+  api::ListFilter filter;
   std::chrono::milliseconds delete_after{0};
   cli::VolumeOptions options;
+  cli::FilterOptions chosen;
   cli::SpaceValues space;
   cli::PlaceValues place;
   cli::TrashValues trash;
@@ -62,9 +65,10 @@ int main(int argc, char** argv) {
   const auto verb = [&](const char* name, const char* help) -> cli::Options& {
     return options.verb(name, help).argument("NAME", v.name, "Name of the volume, or ~ID.");
   };
-  options.verb("list", "List all volumes.").run([&] {
-    return remote.list_everywhere("VolumesList", cli::columns::volumes);
-  });
+  auto& list = options.verb("list", "List all volumes.");
+  v.chosen.add(list, v.filter);
+  list.run(
+      [&] { return remote.list_everywhere("VolumesList", cli::columns::volumes, "", v.filter); });
   verb("show", "Show the properties of one volume.").run([&] {
     return remote.everywhere().show(v.call("Volume"), cli::columns::volume);
   });

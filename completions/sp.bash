@@ -303,7 +303,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-vcctl forget") printf '%s\n' --dry-run --help --yes ;;
     "sp-vcctl end") printf '%s\n' --dry-run --help --yes ;;
     "sp-volume ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
-    "sp-volume list") printf '%s\n' --help ;;
+    "sp-volume list") printf '%s\n' --help '--machine=ENTITY' --no-tenant '--tag=TAG' '--template=NAME' '--tenant=NAME' ;;
     "sp-volume show") printf '%s\n' --help ;;
     "sp-volume status") printf '%s\n' --help ;;
     "sp-volume space") printf '%s\n' --help --total ;;

@@ -92,6 +92,17 @@ io data "write -P 9 64k 4k"
 sp-snap create data@c >/dev/null
 "$examples/compare-snapshots.sh" data@a data@b
 expect 1 "$examples/compare-snapshots.sh" data@b data@c
+# The filters of the list.
+listed() { sp-volume list "$@" --format=tsv --no-header | cut -f1 | sort | xargs; }
+sp-tenant create shop >/dev/null
+for n in 1 2; do sp-volume update "vm-$n" --tag vmid=41 --tag "disk=$n" >/dev/null; done
+sp-volume create vm-flash --template flash --size 4M --tag vmid=42 --tag disk=1 >/dev/null
+sp-tenant assign shop vm-flash >/dev/null
+same "$(listed --machine vmid=41), $(listed --tenant shop)" "vm-1 vm-2, vm-flash"
+same "$(listed --tag disk --no-tenant), $(listed --tag disk=1 --template flash)" "vm-1 vm-2, vm-flash"
+expect 2 sp-volume list --tag disk=
+expect 2 sp-volume list --tenant shop --no-tenant
+
 # A masked copy of a customer's database, for another tenant. The customer is at its quota.
 if "$examples/local-cluster.sh" check-devices; then
   export DEVICES=$dir/dev-here
