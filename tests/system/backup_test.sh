@@ -130,7 +130,8 @@ for size in 1M 3M; do
 done
 
 mapfile -t slots < <(rows sp-backup list vault vmid=17 | cut -f4)
-same "$(rows sp-backup fetch vault vmid=17 "before:${slots[-1]}" --dry-run | cut -f2 | sed 's/^vault://' | uniq)" "${slots[-2]}" "the point before the last"
+same "$(rows sp-backup fetch vault vmid=17 before:2999-01-01 --dry-run | cut -f2 | sed 's/^vault://' | uniq)" "${slots[-1]}" "the last point before a time"
+refused 3 'has no point' sp-backup fetch vault vmid=17 "before:${slots[0]}" --dry-run
 
 echo "a missing, cut or changed object"
 part=$(cd plain && find -- * -path '*/full_*.zst' -size +2500k -size -4000k)
