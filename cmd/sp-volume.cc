@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "api/calls/volumes.h"
+#include "tools/cli/filter_options.h"
 #include "tools/cli/member_scope.h"
 #include "tools/cli/snapshots.h"
 #include "tools/cli/volume_options.h"
@@ -25,6 +26,7 @@ struct Values {
   api::ListFilter filter;
   std::chrono::milliseconds delete_after{0}, limits_for{-1};
   cli::VolumeOptions options;
+  cli::FilterOptions chosen;
   cli::SpaceValues space;
   cli::PlaceValues place;
   cli::TrashValues trash;
@@ -66,6 +68,7 @@ int main(int argc, char** argv) {
   };
   auto& list = options.verb("list", "List all volumes.");
   list.text("--prefix", "TEXT", v.filter.prefix, "List only names that begin with this text.");
+  v.chosen.add(list, v.filter);
   list.run(
       [&] { return remote.list_everywhere("VolumesList", cli::columns::volumes, "", v.filter); });
   verb("show", "Show the properties of one volume.").run([&] {
