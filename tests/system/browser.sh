@@ -22,7 +22,7 @@ drive() { # path, JSON: prints the value of the answer
 
 start_browser() {
   local program options=(--headless --disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update
-    --disable-sync --disable-dev-shm-usage --no-proxy-server '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.*' "--user-data-dir=$dir/browser")
+    --disable-sync --disable-extensions '--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup' --disable-dev-shm-usage --no-proxy-server '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.*' "--user-data-dir=$dir/browser")
   for program in chromium chromedriver; do
     command -v "$program" >/dev/null || fail "$program is missing: apt-get install chromium chromium-driver"
   done
@@ -30,6 +30,9 @@ start_browser() {
   HOME=$dir TMPDIR=$dir setsid chromedriver --port="${driver##*:}" >"$dir/driver.log" 2>&1 &
   driver_pid=$!
   wait_for "curl -sf $driver/status >/dev/null"
+  # Linux shares the CPU by sessions, so all processes of the browser together get as much as one service of the cluster. On a busy machine that is
+  # less than the page needs for its refreshes alone, and a test takes twenty times as long. Only root may give them the share of ten processes.
+  { echo -10 >"/proc/$driver_pid/autogroup"; } 2>/dev/null || true
   session=/$(drive '' "$(printf '%s\n' "${options[@]}" | jq -Rn --arg binary "$(command -v chromium)" '{capabilities: {alwaysMatch: {
     timeouts: {script: 140000}, "goog:loggingPrefs": {browser: "ALL"}, "goog:chromeOptions": {binary: $binary, args: [inputs]}}}}')" | jq -r .sessionId)
 }
@@ -66,8 +69,19 @@ shows() {
 click() { # selector
   local found
   shows 'one(given[0])' "$1"
-  found=$(script sync 'return one(given[0])' "$1" | cut -d\" -f4)
+  found=$(script sync 'one(given[0]).scrollIntoView({block: "nearest"}); return one(given[0])' "$1" | cut -d\" -f4)
   drive "/element/$found/click" '{}' >/dev/null
+}
+double_click() { # selector; the first click has its effect before the second
+  local place count type
+  shows 'one(given[0])' "$1"
+  place=$(value '(e => (e.scrollIntoView({block: "center"}), e = e.getBoundingClientRect(), `"x":${e.x + 5},"y":${e.y + 5}`))(one(given[0]))' "$1")
+  for count in 1 2; do
+    for type in mousePressed mouseReleased; do
+      devtools Input.dispatchMouseEvent "{\"type\":\"$type\",\"button\":\"left\",\"clickCount\":$count,$place}" >/dev/null
+    done
+    shows '!text("main").includes("Under way")'
+  done
 }
 # To wherever the focus is.
 keys() {
