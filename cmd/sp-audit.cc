@@ -23,7 +23,9 @@ int main(int argc, char** argv) {
       .text("--tenant", "NAME", v.query.tenant, "List only records of the tokens of this tenant.")
       .text("--volume", "NAME", v.query.volume,
             "List only records about the volume or snapshot with this name or ~ID.")
-      .text("--call", "NAME", v.query.call, "List only records of this API call or command.")
+      .text(
+          "--call", "NAME", v.query.call,
+          "List only records of this API call or command. Small letters select a part of its name.")
       .flag("--refused", v.query.refused, "List only what was refused or has failed.")
       .number("--limit", 0, UINT32_MAX, v.limit,
               "List only so many of the newest records; 0 means all. Default: 100 without --since.")

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 namespace sp::audit {
 
@@ -25,6 +26,19 @@ Rank folding_rank(const Record& record) {
   return is_ok ? Rank::done_request : Rank::failed_request;
 }
 
+// Each name of a call or a command has a capital letter.
+bool is_part_of_name(std::string_view call) {
+  return std::ranges::none_of(call, [](char c) { return c >= 'A' && c <= 'Z'; });
+}
+
+bool matches_call(std::string_view name, std::string_view wanted) {
+  if (!is_part_of_name(wanted)) return name == wanted;
+  const auto small = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : int{c}; };
+  return !std::ranges::search(name, wanted, {}, small, small).empty();
+}
+
+}  // namespace
+
 void add_volumes(Record& record, const std::vector<NamedVolume>& volumes) {
   for (const NamedVolume& volume : volumes) {
     const auto same = std::ranges::find_if(record.volumes, [&volume](const NamedVolume& known) {
@@ -38,8 +52,6 @@ void add_volumes(Record& record, const std::vector<NamedVolume>& volumes) {
   }
 }
 
-}  // namespace
-
 bool Query::selects(const Record& record) const {
   if (is_folded && (record.kind == "start" || record.kind == "gap")) return false;
   const auto is_wanted = [this](const NamedVolume& named) {
@@ -50,7 +62,7 @@ bool Query::selects(const Record& record) const {
   return record.time_ms >= since_ms && record.time_ms < until_ms &&
          (token.empty() || record.token == token || record.token_id == token) &&
          (tenant.empty() || record.tenant == tenant) &&
-         (call.empty() || record.call == call || record.command == call) &&
+         (call.empty() || matches_call(record.call, call) || matches_call(record.command, call)) &&
          (volume.empty() || std::ranges::any_of(record.volumes, is_wanted)) &&
          (!refused || has_failed);
 }
@@ -58,7 +70,8 @@ bool Query::selects(const Record& record) const {
 bool Query::may_select(std::string_view line) const {
   const auto has = [line](std::string_view text) { return line.find(text) != line.npos; };
   if (refused && (has(R"("outcome":"ok")") || has(R"("outcome":"begun")"))) return false;
-  return has(token) && has(tenant) && has(call) && has(without_tilde(volume));
+  return has(token) && has(tenant) && (is_part_of_name(call) || has(call)) &&
+         has(without_tilde(volume));
 }
 
 std::string to_json(const std::vector<Verdict>& verdicts) {
@@ -96,6 +109,7 @@ std::vector<Record> fold(std::vector<Record> records) {
   for (Record& record : records) {
     const auto [place, is_new] = places.emplace(folding_key(record), folded.size());
     if (is_new) {
+      add_volumes(record, std::exchange(record.volumes, {}));  // each of them once
       folded.push_back(std::move(record));
       continue;
     }

@@ -13,7 +13,8 @@ constexpr uint64_t page_records_max = 1000;
 // A text that is empty selects everything.
 struct Query {
   int64_t since_ms = 0, until_ms = INT64_MAX;  // `until_ms` is excluded
-  std::string token, tenant, volume, call;
+  std::string token, tenant, volume;
+  std::string call;      // its whole name, or a part of that in small letters
   bool refused = false;  // only what was refused or has failed
   uint64_t limit = 100;
   bool is_folded = false;  // see fold()
@@ -41,6 +42,8 @@ struct Verdict {
 };
 std::string to_json(const std::vector<Verdict>& verdicts);
 
+// Adds those that the record does not name yet.
+void add_volumes(Record& record, const std::vector<NamedVolume>& volumes);
 void sort_newest_first(std::vector<Record>& records);
 std::string folding_key(const Record& record);  // the same for the records that fold() joins
 // One record for each API request, and one for each command that no request has caused.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/fields.h"
+#include "audit/query.h"
 #include "audit/store.h"
 #include "cluster/map/global_id.h"
 #include "mgmt/planning/prefixes.h"
@@ -82,7 +83,9 @@ void RequestTrail::begins(Context& context) {
   const auto& store = context.core().options.access.audit;
   if (!store || !id_.empty()) return;
   id_ = fmt::format("{:016x}", context.host().random.number());
-  store->append(audit::Chain::refusals, record_of_request(context, id_, "begun", is_elsewhere_));
+  audit::Record record = record_of_request(context, id_, "begun", is_elsewhere_);
+  volumes_ = record.volumes;
+  store->append(audit::Chain::refusals, std::move(record));
 }
 
 void RequestTrail::goes_elsewhere(Context& context, bool is_change) {
@@ -103,8 +106,11 @@ void RequestTrail::ends(Context& context, std::string_view outcome) const {
   if (!store) return;
   if (outcome == names::not_authorised && id_.empty())
     return record_stranger(*store, context.request(), context.caller(), outcome);
+  audit::Record record = record_of_request(context, id_, outcome, is_elsewhere_);
+  audit::add_volumes(record, std::exchange(record.volumes, volumes_));
+  record.volumes.resize(std::min(record.volumes.size(), audit::named_volumes_max));
   store->append(outcome == "ok" ? audit::Chain::changes : audit::Chain::refusals,
-                record_of_request(context, id_, outcome, is_elsewhere_));
+                std::move(record));
 }
 
 void record_stranger(audit::Store& store, const Request& request, const Caller& caller,

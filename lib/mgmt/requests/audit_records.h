@@ -2,8 +2,10 @@
 // Thread rule: the reactor of the service, but for record_stranger.
 #pragma once
 #include <string_view>
+#include <vector>
 
 #include "api/request.h"
+#include "audit/record.h"
 #include "cluster/map/command.h"
 #include "mgmt/planning/caller.h"
 
@@ -29,6 +31,7 @@ class RequestTrail {
   void begins(Context& context);
 
   std::string id_;  // empty: the request has proposed nothing, and passed no change on
+  std::vector<audit::NamedVolume> volumes_;  // with the names that they had before the change
   bool is_elsewhere_ = false;
 };
 

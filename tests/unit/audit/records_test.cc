@@ -101,6 +101,17 @@ TEST_CASE("the records of one request fold into one, but a failure never hides a
   CHECK(both[1].outcome == "ok");
 }
 
+TEST_CASE("a call is found by its name or by a part in small letters, and names a volume once") {
+  Record record{.kind = "request", .call = "VolumeUpdate", .volumes = {{"b", "1"}, {"b", "1"}}};
+  const auto finds = [&record](const char* call) {
+    const Query query{.call = call};
+    return query.may_select(to_json(record)) && query.selects(record);
+  };
+  for (const char* call : {"VolumeUpdate", "volumeupdate", "update"}) CHECK(finds(call));
+  for (const char* call : {"Volume", "delete"}) CHECK_FALSE(finds(call));
+  CHECK(fold({record}).at(0).volumes.size() == 1);
+}
+
 TEST_CASE("times are read as durations and as dates, and impossible dates are refused") {
   CHECK(*parse_moment("2h", 10'000'000) == 2'800'000);
   CHECK(time_text(*parse_moment("2024-02-29", 0)) == "2024-02-29T00:00:00.000Z");
