@@ -11,6 +11,7 @@
 #include "cluster/map/rooms.h"
 #include "mgmt/calls/arguments.h"
 #include "mgmt/planning/erasure.h"
+#include "mgmt/planning/policy.h"
 #include "mgmt/planning/room.h"
 #include "mgmt/planning/scope.h"
 #include "mgmt/planning/views.h"
@@ -241,6 +242,7 @@ Reply template_create(Context& context, VolumeTemplateCreate request, Fields& fa
   put.row.name = request.name;
   put.set_count = request.disk_sets;
   apply_template_settings(request.settings, context.map(), put.row, faults);
+  if (context.careful()) check_guarantee(faults, request.settings.limits, put.row.limits);
   SP_CO_CHECK(faults.finish());
   SP_AWAIT_RETURN(context.commit_and_confirm(put));
 }
@@ -252,6 +254,7 @@ Reply template_update(Context& context, VolumeTemplateUpdate request, Fields& fa
   map::Template after = before;
   after.name = request.rename.value_or(before.name);
   apply_template_settings(request.settings, context.map(), after, faults);
+  if (context.careful()) check_guarantee(faults, request.settings.limits, after.limits);
   // Placement always follows the template.
   const bool alone = faults.object().members().size() == 1 && !context.careful();
   const bool limit_volumes = request.propagate && (!request.settings.limits.empty() || alone);

@@ -115,6 +115,7 @@ Reply create_empty(Context& context, VolumeCreate request, Fields& faults) {
     create.template_name = row->name;
     create.size_bytes = request.size.value_or(row->size_bytes);
     create.limits = request.limits.on(row->limits);
+    if (context.careful()) check_guarantee(faults, request.limits, create.limits);
     if (create.size_bytes == 0 && !faults.has("size"))
       faults.fault(fmt::format("size is missing, and template '{}' has none", row->name));
   }
@@ -187,6 +188,9 @@ Reply create_clone(Context& context, VolumeCreate request, Fields& faults) {
             is_of_volume ? context.volume(request.base_on) : context.snapshot(request.parent));
   const std::string home = home_of_clone(context, request, *source, faults);
   map::CloneVolume clone = clone_of(faults, context.map(), request, *source, home);
+  // A restore asks for the limits of its point, whatever they were.
+  if (context.careful() && !source->tags.contains(care::tag::limits))
+    check_guarantee(faults, request.limits, clone.limits);
   SP_CO_CHECK(faults.finish());
   impose_limits(context, *source, home, clone);
   map::OpenCut base{.created_ms = context.time_ms()};
@@ -321,6 +325,7 @@ Reply volume_update(Context& context, VolumeUpdate request, Fields& faults) {
           fmt::format("sizeAdd: a volume has at most {}", format_size(limits::volume_bytes_max)));
   }
   if (!request.limits.empty()) update.limits = request.limits.on(volume->limits);
+  if (context.careful() && update.limits) check_guarantee(faults, request.limits, *update.limits);
   SP_CO_CHECK(faults.finish());
   SP_CO_CHECK(check_token_stays_true(map, *volume, update));
   follow_owner_of_machine(map, update);

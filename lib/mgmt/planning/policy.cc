@@ -64,4 +64,15 @@ std::string template_of_clones(const map::Volume& snapshot) {
   return tag == snapshot.tags.end() ? snapshot.template_name : tag->second;
 }
 
+// A limit for each GiB grows with the volume, so it contradicts no guarantee.
+void check_guarantee(Fields& faults, const LimitsWish& wish, const map::Limits& after) {
+  if ((!wish.iops && !wish.guaranteed_iops) || after.per_gib || after.iops == 0) return;
+  const uint64_t most = after.iops_in_thousandths ? after.iops / 1000 : after.iops;
+  if (after.guaranteed_iops <= most) return;
+  faults.fault(fmt::format(
+      "a limit of at most {} operations a second contradicts the guarantee of at least {}: lower "
+      "the guarantee, or raise the limit",
+      most, after.guaranteed_iops));
+}
+
 }  // namespace sp::mgmt

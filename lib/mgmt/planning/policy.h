@@ -22,4 +22,7 @@ std::string wanted_template(Fields& faults, const map::Map& map, const TemplateC
 // that are made of it, and is kept in `template_tag`.
 std::string template_of_clones(const map::Volume& snapshot);
 
+// Adds a fault if the wish leaves a guarantee above the limit of operations. `after` is its result.
+void check_guarantee(Fields& faults, const LimitsWish& wish, const map::Limits& after);
+
 }  // namespace sp::mgmt

@@ -128,6 +128,25 @@ TEST_CASE("a new volume may begin without the limits of what it is made of") {
     CHECK(bench.error("POST", "VolumeUpdate/alpha", json) == "invalidParam");
 }
 
+TEST_CASE("a limit below the guarantee is refused, whichever comes first") {
+  Bench bench;
+  const auto contradicts = [&bench](const char* path, const char* json) {
+    return mentions(bench.call("POST", path, json), "contradicts the guarantee of at least 500");
+  };
+  for (const char* path : {"VolumeUpdate/alpha", "VolumeTemplateUpdate/t3"}) {
+    CHECK(contradicts(path, R"({"iops":499,"guaranteedIops":500})"));
+    bench.data("POST", path, R"({"iops":500,"guaranteedIops":500})");
+  }
+  CHECK(contradicts("VolumeCreate",
+                    R"({"name":"a","size":4096,"template":"t3","iops":9,"guaranteedIops":500})"));
+  map::Limits& limits = bench.member.row.volumes.at(bench.member.named("alpha")).limits;
+  limits = {.guaranteed_iops = 500};
+  CHECK(contradicts("VolumeUpdate/alpha", R"({"iops":100})"));
+  limits = {.iops = 100};
+  CHECK(contradicts("VolumeUpdate/alpha", R"({"guaranteedIops":500})"));
+  bench.data("POST", "VolumeUpdate/alpha", R"({"iops":"-","guaranteedIops":500})");
+}
+
 // Going back to an earlier snapshot, or moving to other disks, left the newer ones with nothing on
 // them, and took them away.
 TEST_CASE("a bound snapshot stays as long as the volume that it was taken of") {
