@@ -71,6 +71,8 @@ Reply target_portals(Context& context) {
     json.put_number("homeNode", service_of_client(row.home).node);
     json.put("holder", service_words(row.holder));
     json.put_number("holderNode", service_of_client(row.holder).node);
+    if (const std::string last = last_portal_text(map, row); !last.empty())
+      json.put("ifDeleted", last);
     json.put_boolean("fixed", row.fixed).end_object();
   }
   return json.end_array().take();

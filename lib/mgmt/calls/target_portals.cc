@@ -32,12 +32,12 @@ TargetStep portal_step(const std::string& group, const PortalWords& words, Targe
 }
 
 // Without a port: the only one of that IP.
-Decision decide_portal_deletion(const map::Map& map, const PortalWords& words) {
-  if (words.port != 0) return decided(map::DeletePortal{map::address_text(words.ip, words.port)});
+Result<std::string> portal_named(const map::Map& map, const PortalWords& words) {
+  if (words.port != 0) return map::address_text(words.ip, words.port);
   std::vector<std::string> found;
   for (const auto& [address, portal] : map.portals)
     if (map::ip_of(address) == words.ip) found.push_back(address);
-  if (found.size() <= 1) return decided(map::DeletePortal{found.empty() ? words.ip : found[0]});
+  if (found.size() <= 1) return found.empty() ? words.ip : found[0];
   return Error(Code::invalid, fmt::format("name the port as well: {}", fmt::join(found, ", ")));
 }
 
@@ -92,7 +92,13 @@ Reply target_portal_add(Context& context, SpTargetPortalAdd request) {
 
 Reply target_portal_delete(Context& context, SpTargetPortalDelete request) {
   SP_TRY(const PortalWords words, parse_portal(request.address));
-  const auto decide = [words](Context& turn) { return decide_portal_deletion(turn.map(), words); };
+  const auto decide = [words](Context& turn) -> Decision {
+    SP_TRY(const std::string address, portal_named(turn.map(), words));
+    if (const auto row = turn.map().portals.find(address); row != turn.map().portals.end())
+      if (const std::string last = last_portal_text(turn.map(), row->second); !last.empty())
+        turn.note(last);
+    return decided(map::DeletePortal{address});
+  };
   return commit_target_step(context, {decide});
 }
 

@@ -106,6 +106,23 @@ std::vector<ClientId> homes_of(const map::Map& map, const std::string& group) {
   return {homes.begin(), homes.end()};
 }
 
+std::string last_portal_text(const map::Map& map, const map::Portal& portal) {
+  const auto serves_too = [&portal](const auto& other) {
+    return other.second.group == portal.group && other.second.home != 0 &&
+           other.first != portal.address;
+  };
+  if (portal.home == 0 || std::ranges::any_of(map.portals, serves_too)) return "";
+  std::vector<std::string> volumes;
+  for (const auto& [volume, row] : map.exports)
+    if (row.group == portal.group && (row.open || !row.hosts.empty()))
+      volumes.push_back(exported_name(map, volume));
+  if (volumes.empty()) return "";
+  return fmt::format(
+      "without this portal, nobody serves {} of target group {}, and hosts wait until a node gets "
+      "a portal",
+      some_of(volumes), portal.group);
+}
+
 std::string exported_name(const map::Map& map, VolumeId key) {
   return shown_name(map, map::exported_volume(map, key).value_or(map::Volume{.id = key}));
 }

@@ -37,6 +37,10 @@ const map::TargetHost* find_host(const map::Map& map, const std::string& name);
 std::vector<ClientId> homes_of(const map::Map& map, const std::string& group);
 
 // What the export or share with this key is shown under (map/remote_export.h).
+// What the deletion of the portal does, if it is the last one of a node in its group and hosts may
+// use exports there. Otherwise empty.
+std::string last_portal_text(const map::Map& map, const map::Portal& portal);
+
 std::string exported_name(const map::Map& map, VolumeId key);
 // The member that has its volume; empty: this cluster.
 std::string member_of_export(const map::Map& map, VolumeId key);

@@ -77,6 +77,21 @@ TEST_CASE("a group gets the port of its protocol, and is not made when an addres
   CHECK_FALSE(bench.member.row.portals.contains("10.2.0.2:3260"));
 }
 
+TEST_CASE("the deletion of the last portal that serves an export is announced") {
+  TargetBench bench;
+  bench.add_group("iscsi");
+  bench.post("SpTargetExport", "{'volumes':['beta'],'allHosts':true}");
+  const auto announced = [&] {
+    return mentions(bench.call("GET", "SpTargetPortals"), "ifDeleted");
+  };
+  CHECK_FALSE(announced());
+  CHECK(bench.post("SpTargetPortalDelete", "{'address':'10.2.0.2'}")["note"].is_null());
+  CHECK(announced());
+  CHECK(bench.post("SpTargetPortalDelete", "{'address':'10.2.0.1'}")["note"]
+            .text_or_empty()
+            .starts_with("without this portal, nobody serves beta"));
+}
+
 TEST_CASE("no list has a secret, and a user without one is refused") {
   TargetBench bench;
   CHECK_REFUSED(bench.refusal("SpTargetHostAdd", "{'name':'iqn.x:A','user':'u'}"), "invalidParam",
