@@ -7,6 +7,7 @@
 #include "mgmt/calls/page.h"
 #include "mgmt/planning/snapshot_source.h"
 #include "mgmt/planning/target_views.h"
+#include "mgmt/planning/trash_room.h"
 #include "mgmt/planning/views.h"
 #include "platform/base/client_id.h"
 
@@ -90,7 +91,8 @@ uint64_t rank_by(const map::Map& map, const std::string& sort, const VolumeFacts
   return rows.empty() ? UINT64_MAX : map.service_of(rows[0]->client).node;
 }
 
-void put_snapshots_of(Json& json, const Context& context, VolumeId volume, const Paging& paging) {
+void put_snapshots_of(Json& json, const Context& context, VolumeId volume, const Paging& paging,
+                      const std::set<GroupId>& full) {
   const map::Map& map = context.map();
   std::vector<const map::Lineage*> all;
   for (auto at = map.lineages.rbegin(); at != map.lineages.rend(); ++at)
@@ -109,6 +111,7 @@ void put_snapshots_of(Json& json, const Context& context, VolumeId volume, const
     json.key("targetDeleteDate").number(std::max<int64_t>(all[i]->delete_at_s, 0));
     if (const auto entity = row.tags.find(care::tag::entity); entity != row.tags.end())
       json.put("entity", care::entity_from_tag(entity->second));
+    if (full.contains(row.group)) json.put_boolean("disksNearlyFull", true);
     json.put_boolean("held", row.tags.contains(care::tag::hold)).end_object();
   }
   json.end_array().end_object();
@@ -173,13 +176,15 @@ Reply volume_overview(Context& context, SpVolumeOverview request) {
   put_listed(json.begin_object(), map, VolumeFacts(map), volume);
   put_limits(json, volume.limits);
   json.key("keepDeletedSeconds").number(context.keep_deleted().count() / 1000);
+  const std::set<GroupId> full = groups_on(map, shortages_of(reports));
+  if (full.contains(volume.group)) json.put_boolean("disksNearlyFull", true);
   if (const auto group = map.groups.find(volume.group); group != map.groups.end())
     json.put_number("replication", group->second.copies);
   const VolumeId key = map::export_key(map, volume.id);
   put_exports(json.key("exports"), map, {key}, TargetReports(map, reports));
   if (const auto share = map.shares.find(key); share != map.shares.end())
     json.put("share", share->second.name);
-  put_snapshots_of(json, context, volume.id, Paging(request.page));
+  put_snapshots_of(json, context, volume.id, Paging(request.page), full);
   if (!context.caller().is_confined()) put_places_of(json, map, volume);
   co_return json.end_object().take();
 }

@@ -152,9 +152,8 @@ void note_full_disks(Context& context, VolumeId id, const std::string& name,
                      const Shortages& full) {
   if (full.empty()) return;
   const auto row = context.map().volumes.find(id);
-  const auto is_full = [&full](const auto& share) { return full.contains(share.first); };
   if (row == context.map().volumes.end() ||
-      std::ranges::any_of(disk_shares_of(context.map(), row->second.group), is_full))
+      groups_on(context.map(), full).contains(row->second.group))
     context.note(
         fmt::format("disks are nearly full, so the cluster may delete {} from the trash "
                     "permanently within seconds, to make room",

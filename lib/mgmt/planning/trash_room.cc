@@ -63,6 +63,15 @@ std::map<DiskId, double> disk_shares_of(const map::Map& map, GroupId group) {
   return shares;
 }
 
+std::set<GroupId> groups_on(const map::Map& map, const Shortages& shortages) {
+  std::set<GroupId> groups;
+  if (shortages.empty()) return groups;
+  const auto is_short = [&shortages](DiskId disk) { return shortages.contains(disk); };
+  for (const auto& [id, set] : map.sets)
+    if (std::ranges::any_of(set.acting, is_short)) groups.insert(id.group);
+  return groups;
+}
+
 std::set<VolumeId> negligible_trash(const map::Map& map, Shortages shortages, const Usage* usage) {
   std::optional<Holdings> holdings;
   if (usage != nullptr) holdings.emplace(map, *usage);

@@ -23,6 +23,9 @@ Shortages shortages_of(const std::vector<member::ServiceReport>& reports);
 // What part of a group's content each disk holds.
 std::map<DiskId, double> disk_shares_of(const map::Map& map, GroupId group);
 
+// The groups with data on these disks. The trash may keep their entries only for seconds.
+std::set<GroupId> groups_on(const map::Map& map, const Shortages& shortages);
+
 // The smallest entries, which together hold a negligible part of each full disk. `usage` is null if
 // it is not known. An entry then counts with its whole size.
 std::set<VolumeId> negligible_trash(const map::Map& map, Shortages shortages, const Usage* usage);

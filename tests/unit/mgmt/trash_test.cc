@@ -184,8 +184,11 @@ TEST_CASE("a full disk spares the smallest entries, and an early deletion is ann
   member::ServiceReport report;
   report.service = {ServiceKind::server, 3, 1};
   report.report.disks = {{.disk = 300, .blocks_total = 1'000'000, .blocks_used = 870'000}};
+  const auto warns = [&] { return bench.data("GET", "SpVolumeOverview/alpha")["disksNearlyFull"]; };
+  CHECK(warns().is_null());
   CHECK(bench.data("POST", "VolumeDelete/beta")["note"].is_null());
   bench.member.report_list = {report};
+  CHECK(warns().boolean_or_false());
   uint64_t blocks = 400;  // each is below 0.1 % of the disk, but not all three together
   for (const std::string name : {"a", "b", "c"}) {
     bench.stored->usage.alone[bench.create(name)] = ++blocks * limits::block_bytes;
