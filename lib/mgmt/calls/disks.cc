@@ -5,6 +5,7 @@
 
 #include "api/calls/disks.h"
 #include "mgmt/calls/arguments.h"
+#include "mgmt/planning/data_effect.h"
 #include "mgmt/planning/disk_state.h"
 #include "mgmt/planning/down_reasons.h"
 #include "mgmt/planning/room.h"
@@ -105,8 +106,9 @@ Reply reply_disk(Context& context, DiskId id) {
     co_return Error(Code::not_found, fmt::format("disk {} does not exist", id));
   if (!context.map().disk_serves(id))
     co_return Error(Code::refused,
-                    fmt::format("disk {} ({} on node {}) is down: {}", id, at->second.device,
-                                at->second.server.node, why_down(context.map(), reports, id).text));
+                    fmt::format("disk {} ({} on node {}) is down: {}; {}", id, at->second.device,
+                                at->second.server.node, why_down(context.map(), reports, id).text,
+                                effects_of_down_disks(context.map())[id].text()));
   Json json;
   put_disk(json, context.map(), at->second, disk_usage(reports),
            DiskStates(context.map(), reports, context.time_ms()), true);

@@ -3,6 +3,7 @@
 
 #include "api/calls/disks.h"
 #include "cluster/map/group_placement.h"
+#include "cluster/map/heal_rules.h"
 #include "mgmt/calls/arguments.h"
 #include "mgmt/planning/balance_view.h"
 #include "mgmt/planning/planned_warnings.h"
@@ -31,7 +32,10 @@ Reply disk_soft_eject(Context& context, DiskSoftEject request) {
     return forecast.check(placed_after(map, placement_groups_with(map, disk), drain));
   };
   SP_AWAIT_CHECK(check_space(context, check));
-  SP_AWAIT_RETURN(set_drain(context, disk, map::Drain::on));
+  SP_AWAIT_CHECK(set_drain(context, disk, map::Drain::on));
+  if (const std::string why = draining(context.map(), disk, 0).waits_for; !why.empty())
+    context.note("the drain waits: " + why);
+  co_return context.ok();
 }
 
 Reply disk_soft_eject_pause(Context& context) {
@@ -62,10 +66,22 @@ Rearrangement placed_after_cancel(map::Map then, DiskId disk) {
   return change;
 }
 
+// Copies would be placed on a disk that cannot take them, and its space would count as usable.
+Status check_can_take_copies(const map::Map& map, DiskId disk) {
+  const auto care = map.disk_care.find(disk);
+  const bool is_drained = care != map.disk_care.end() && care->second.drain != map::Drain::off;
+  if (!is_drained || map.disk_serves(disk)) return {};
+  return Error(Code::refused, fmt::format("disk {} is down, so it cannot be used again; {}", disk,
+                                          map::is_healed(map, disk)
+                                              ? "it gets data again by itself when it is back"
+                                              : "bring it back first, or use force"));
+}
+
 // The disk gets its share of each template again, like a disk that is added. Drivers expect that a
 // cancel is never refused.
 Reply disk_soft_eject_cancel(Context& context, DiskSoftEjectCancel request) {
   SP_CO_TRY(const DiskId disk, disk_named(context.map(), request.disk));
+  if (context.careful() && !request.force) SP_CO_CHECK(check_can_take_copies(context.map(), disk));
   SpaceCheck check{.force = request.force};
   check.refusal = fmt::format("the drain of disk {} cannot be cancelled", disk);
   check.judge = [disk](Forecast& forecast, const map::Map& map) {
@@ -103,7 +119,7 @@ Reply disks_draining(Context& context) {
     json.put("softEject", care.drain == map::Drain::on ? "on" : "paused");
     json.put_boolean("empty", left.empty()).put_number("setsLeft", left.sets);
     json.put_number("bytesLeft", left.bytes).put_number("secondsLeft", left.seconds);
-    json.put_number("columnsLeft", left.columns);
+    json.put_number("columnsLeft", left.columns).put("waitsFor", left.waits_for);
     json.put_number("setsWithoutPlace", left.stuck).put_boolean("healed", care.healed_ms != 0);
     json.put_boolean("rebuilding", rebuilds_beside(map, id)).end_object();
   }

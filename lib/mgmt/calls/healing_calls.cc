@@ -7,6 +7,8 @@ namespace sp::mgmt {
 
 namespace {
 
+constexpr io::Duration outlook_kept = std::chrono::seconds(10);
+
 std::string_view hindrance_name(const HealingVerdict& verdict) {
   if (!verdict.obstacle) return "";
   switch (verdict.obstacle->kind) {
@@ -31,22 +33,62 @@ void put_verdict(Json& json, std::string_view name, const HealingVerdict& verdic
   json.put_number("secondsLeft", static_cast<uint64_t>(left.count())).end_object();
 }
 
+// What healing will meet when its delay is over. It is kept for a while, because it takes a count
+// of all disk sets and a placement of each template, and an open web page keeps asking.
+struct HealingOutlook {
+  std::vector<DiskId> disks;
+  std::optional<map::Obstacle> obstacle;
+  io::Instant valid_until;
+};
+
+HealingVerdict verdict_of_down(Core& core) {
+  return judge_healing(core.map(), core.shared<HealingWatch>(), core.now(), core.time_ms());
+}
+
+bool waits_for_delay(const HealingVerdict& verdict) {
+  return verdict.obstacle && verdict.obstacle->kind == map::Hindrance::delay;
+}
+
+Task<> renew_outlook(Context& context) {
+  Core& core = context.core();
+  HealingOutlook& outlook = core.shared<HealingOutlook>();
+  const HealingVerdict down = verdict_of_down(core);
+  if (!waits_for_delay(down)) co_return;
+  if (outlook.disks == down.disks && core.now() < outlook.valid_until) co_return;
+  SP_AWAIT_VALUE(const Usage usage, context.count_usage());
+  SP_AWAIT_VALUE(const Result<Reports> reports, context.reports());
+  outlook = {down.disks, std::nullopt, core.now() + outlook_kept};
+  if (!reports.ok()) co_return;
+  for (const HealingVerdict& verdict :
+       judge_templates(core.map(), core.shared<HealingWatch>(), core.now(), core.time_ms())) {
+    const HealingFit fit = fit_healing(core.map(), verdict, false, core.time_ms(), *reports, usage);
+    if (fit.command || !fit.misfit || fit.misfit->kind == map::Hindrance::uncounted) continue;
+    outlook.obstacle = fit.misfit;
+    break;
+  }
+}
+
 Reply healing_show(Context& context) {
+  SP_AWAIT_DONE(renew_outlook(context));
   const map::Map& map = context.map();
   const io::Instant now = context.host().clock.now();
   const HealingWatch& watch = context.core().shared<HealingWatch>();
+  const HealingOutlook& outlook = context.core().shared<HealingOutlook>();
+  HealingVerdict down = verdict_of_down(context.core());
+  if (waits_for_delay(down) && outlook.disks == down.disks && outlook.obstacle)
+    down.obstacle = outlook.obstacle;
   Json json;
   json.begin_object().put_boolean("healing", !map.cluster.healing_off);
   json.put_number("afterSeconds", map::heal_after_s(map.cluster));
   json.put_number("moveRate", map::move_rate(map.cluster));
   json.put_boolean("splitting", !map.cluster.splitting_off);
-  put_verdict(json, "down", judge_healing(map, watch, now, context.time_ms()));
+  put_verdict(json, "down", down);
   put_verdict(json, "back", judge_return(map, watch, now));
   std::vector<DiskId> healed;
   for (const auto& [disk, care] : map.disk_care)
     if (map::is_healed(map, disk)) healed.push_back(disk);
   json.put_numbers("healed", healed).put_boolean("rebuilding", map::is_rebuilding(map));
-  return json.end_object().take();
+  co_return json.end_object().take();
 }
 
 Reply healing_set(Context& context, SpHealingSet request) {

@@ -4,7 +4,10 @@
 #include <sstream>
 
 #include "cluster/wire/route.h"
+#include "mgmt/planning/data_effect.h"
 #include "mgmt/planning/disk_state.h"
+#include "mgmt/planning/down_reasons.h"
+#include "mgmt/planning/planned_warnings.h"
 
 namespace sp::mgmt {
 
@@ -23,9 +26,18 @@ std::string_view take_figures(std::string_view& text) {
   return number;
 }
 
+void put_effect(Json& json, const DataEffect& effect) {
+  const char* const severity = effect.kind > DataEffect::Kind::available ? "critical"
+                               : effect.kind == DataEffect::Kind::none   ? "note"
+                                                                         : "warning";
+  json.key("effect").begin_object().put("severity", severity).put("text", effect.text());
+  json.end_object();
+}
+
+// Into an open object.
 void put_layout_disk(Json& json, const map::Disk& disk, const DiskStates& states,
                      const member::DiskReport* report) {
-  json.begin_object().put_number("id", disk.id).put_number("server", disk.server.instance);
+  json.put_number("id", disk.id).put_number("server", disk.server.instance);
   json.put("device", disk.device).put("model", disk.model).put("serial", disk.serial);
   json.put("description", disk.description).put_number("capacity", disk.capacity_bytes);
   states.put_state(json, disk.id);
@@ -37,7 +49,6 @@ void put_layout_disk(Json& json, const map::Disk& disk, const DiskStates& states
     json.put_number("percent", std::max(percent(report->blocks_used, report->blocks_total),
                                         percent(report->objects_used, report->objects_total)));
   }
-  json.end_object();
 }
 
 Reply layout(Context& context) {
@@ -53,6 +64,7 @@ Reply layout(Context& context) {
     for (const auto& disk : service.report.disks)
       if (map.disk_serves(disk.disk) && map.disks.at(disk.disk).server == service.service)
         filled[disk.disk] = &disk;
+  std::map<DiskId, DataEffect> effects = effects_of_down_disks(map);
   Json json;
   json.begin_object().put_number("self", context.self().node).key("nodes").begin_array();
   for (const auto& [id, node] : map.nodes) {
@@ -61,8 +73,8 @@ Reply layout(Context& context) {
     json.put("address", beacon.ok() ? beacon->host : "");
     json.put_boolean("up", node.up).put_boolean("voting", node.voting);
     if (!node.room.empty()) json.put("room", node.room);
-    if (const auto work = map.maintenance.find(id); work != map.maintenance.end())
-      json.put("maintenance", work->second.description);
+    if (is_expected_down(map, id, context.time_ms()))
+      json.put("maintenance", map.maintenance.at(id).description);
     if (const auto mgmt = map.services.find({ServiceKind::mgmt, id, 1});
         mgmt != map.services.end()) {
       const auto addresses = wire::addresses_of(map, mgmt->first);
@@ -70,9 +82,22 @@ Reply layout(Context& context) {
           .put_boolean("mgmtUp", mgmt->second.up);
     }
     json.key("disks").begin_array();
-    for (const auto& [number, disk] : map.disks)
-      if (disk.server.node == id) put_layout_disk(json, disk, states, filled[number]);
-    json.end_array().end_object();
+    std::optional<DataEffect> of_node;
+    for (const auto& [number, disk] : map.disks) {
+      if (disk.server.node != id) continue;
+      put_layout_disk(json.begin_object(), disk, states, filled[number]);
+      if (!map.disk_serves(number)) {
+        const DownReason reason = why_down(map, reports, number);
+        json.put("downReason", reason.text);
+        json.put_boolean("serverDown", reason.cause == DownCause::server);
+        put_effect(json, effects[number]);
+        (of_node ? *of_node : of_node.emplace()).add(effects[number]);
+      }
+      json.end_object();
+    }
+    json.end_array();
+    if (of_node) put_effect(json, *of_node);
+    json.end_object();
   }
   co_return json.end_array().end_object().take();
 }

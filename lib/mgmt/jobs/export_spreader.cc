@@ -64,7 +64,7 @@ struct Spreading {
 
 std::optional<map::ExportMove> due_export_move(Core& core, const Spreading& state,
                                                const Reports& all) {
-  if (!core.active() || !may_spread_exports(core.map())) return std::nullopt;
+  if (!core.active() || !may_spread_exports(core.map(), core.time_ms())) return std::nullopt;
   std::set<ClientId> avoided;
   for (const auto& [service, until] : state.avoided_until)
     if (core.now() < until) avoided.insert(service);
@@ -113,7 +113,8 @@ Task<Status> see_move_through(Core& core, Spreading& state, map::ExportMove move
 }
 
 Task<Status> look_at_exports(Core& core, Spreading& state) {
-  if (!core.active() || !may_spread_exports(core.map())) state.calm.begin_again(core.now());
+  if (!core.active() || !may_spread_exports(core.map(), core.time_ms()))
+    state.calm.begin_again(core.now());
   if (!core.active()) co_return {};
   if (Pairs ended = pins_to_delete(core.map(), false); !ended.empty()) {
     const map::SetBucket command{pins_bucket, core.map().buckets.at(pins_bucket).version,

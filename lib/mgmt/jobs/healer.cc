@@ -36,17 +36,11 @@ std::vector<HealingVerdict> due_verdicts(Core& core, bool undo) {
 
 std::optional<map::HealDisks> fitting_command(Core& core, const HealingVerdict& verdict, bool undo,
                                               const Reports& reports, const Usage& usage) {
-  const map::Map& map = core.map();
   HealingWatch& watch = core.shared<HealingWatch>();
   auto& misfit = undo ? watch.of_back : watch.of_down[verdict.scope()];
-  misfit = {verdict.disks, std::nullopt};
-  for (const std::vector<DiskId>& disks : choices_of(map, verdict)) {
-    if (!undo && map::obstacle_to_healing(map, disks, core.time_ms(), verdict.group)) continue;
-    const map::HealDisks command{disks, undo, core.time_ms(), verdict.group};
-    const auto obstacle = misfit_of(map, command, reports, usage);
-    if (!obstacle) return command;
-    if (!misfit.obstacle) misfit.obstacle = obstacle;
-  }
+  const HealingFit fit = fit_healing(core.map(), verdict, undo, core.time_ms(), reports, usage);
+  misfit = {verdict.disks, fit.misfit};
+  if (fit.command) return fit.command;
   if (!core.active() || !misfit.obstacle) return std::nullopt;
   SP_PROBE(mgmt_healing_does_not_fit);
   if (!verdict.obstacle || verdict.obstacle->kind != misfit.obstacle->kind)

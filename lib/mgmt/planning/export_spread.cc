@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "cluster/map/network.h"
+#include "cluster/map/stop_check.h"
 #include "platform/base/units.h"
 
 namespace sp::mgmt {
@@ -137,12 +138,14 @@ Pairs pins_to_delete(const map::Map& map, bool all) {
   return deletions;
 }
 
-bool may_spread_exports(const map::Map& map) {
+bool may_spread_exports(const map::Map& map, int64_t now_ms) {
   const Pairs& settings = pairs_of(map, settings_bucket);
   if (const auto setting = settings.find(spreading_key);
       setting != settings.end() && setting->second == "off")
     return false;
-  return map.maintenance.empty();
+  return std::ranges::none_of(map.maintenance, [now_ms](const auto& row) {
+    return map::is_in_maintenance(row.second, now_ms);
+  });
 }
 
 std::optional<map::ExportMove> next_export_move(const map::Map& map, const std::string& group,

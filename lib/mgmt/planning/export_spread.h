@@ -22,7 +22,7 @@ ClientId pinned_service(const map::Map& map, const map::Export& row);  // 0: non
 Pairs pins_to_delete(const map::Map& map, bool all);
 
 // False while it is turned off, or a node is in maintenance.
-bool may_spread_exports(const map::Map& map);
+bool may_spread_exports(const map::Map& map, int64_t now_ms);
 
 // A pinned export goes to its service. Another one goes to a service that has at least two fewer.
 // None goes to a service in `avoided`, or to one that its hosts may be unable to use.

@@ -175,6 +175,36 @@ HealingVerdict judge_scope(const map::Map& map, const HealingWatch& watch, io::I
   return verdict;
 }
 
+std::vector<std::vector<DiskId>> choices_of(const map::Map& map, const HealingVerdict& verdict) {
+  std::vector<std::vector<DiskId>> choices{verdict.disks};
+  std::map<std::string, std::vector<DiskId>> by_fault_set;
+  for (const DiskId disk : verdict.disks)
+    by_fault_set[map::fault_set_of(map, disk)].push_back(disk);
+  if (verdict.group != 0 && by_fault_set.size() > 1)
+    for (auto& [name, disks] : by_fault_set) choices.push_back(std::move(disks));
+  return choices;
+}
+
+// A return is checked like added disks are, with estimates for what cannot be counted.
+std::optional<map::Obstacle> misfit_of(const map::Map& map, const map::HealDisks& command,
+                                       const std::vector<member::ServiceReport>& reports,
+                                       const Usage& usage) {
+  const Rearrangement change = placed_by(map, command);
+  Forecast forecast(map, reports, &usage);
+  if (!command.undo) {
+    if (std::string why = why_not_spread(map, command, change); !why.empty())
+      return map::Obstacle{map::Hindrance::placement, std::move(why)};
+    const std::string why = lacks_counts(command, usage, change)
+                                ? usage.missing
+                                : why_uncounted(map, forecast, reports, change);
+    if (!why.empty())
+      return map::Obstacle{map::Hindrance::uncounted, "the free space is not known: " + why};
+  }
+  const Status fits = command.undo ? forecast.check_relief(change) : forecast.check(change);
+  if (fits.ok() || SP_PLANTED_BUG(heal_overfills_disks)) return std::nullopt;
+  return map::Obstacle{map::Hindrance::space, fits.error().message()};
+}
+
 }  // namespace
 
 void HealingWatch::follow(const map::Map& map, io::Instant now, int64_t now_ms) {
@@ -236,16 +266,6 @@ HealingVerdict judge_healing(const map::Map& map, const HealingWatch& watch, io:
   return all;
 }
 
-std::vector<std::vector<DiskId>> choices_of(const map::Map& map, const HealingVerdict& verdict) {
-  std::vector<std::vector<DiskId>> choices{verdict.disks};
-  std::map<std::string, std::vector<DiskId>> by_fault_set;
-  for (const DiskId disk : verdict.disks)
-    by_fault_set[map::fault_set_of(map, disk)].push_back(disk);
-  if (verdict.group != 0 && by_fault_set.size() > 1)
-    for (auto& [name, disks] : by_fault_set) choices.push_back(std::move(disks));
-  return choices;
-}
-
 // The servers of a node start one after the other. The first waits for the last, for a while.
 HealingVerdict judge_return(const map::Map& map, const HealingWatch& watch, io::Instant now) {
   const io::Duration settle = std::min(healing_delay(map), return_settles_within);
@@ -268,24 +288,18 @@ HealingVerdict judge_return(const map::Map& map, const HealingWatch& watch, io::
   return verdict;
 }
 
-// A return is checked like added disks are, with estimates for what cannot be counted.
-std::optional<map::Obstacle> misfit_of(const map::Map& map, const map::HealDisks& command,
-                                       const std::vector<member::ServiceReport>& reports,
-                                       const Usage& usage) {
-  const Rearrangement change = placed_by(map, command);
-  Forecast forecast(map, reports, &usage);
-  if (!command.undo) {
-    if (std::string why = why_not_spread(map, command, change); !why.empty())
-      return map::Obstacle{map::Hindrance::placement, std::move(why)};
-    const std::string why = lacks_counts(command, usage, change)
-                                ? usage.missing
-                                : why_uncounted(map, forecast, reports, change);
-    if (!why.empty())
-      return map::Obstacle{map::Hindrance::uncounted, "the free space is not known: " + why};
+HealingFit fit_healing(const map::Map& map, const HealingVerdict& verdict, bool undo,
+                       int64_t now_ms, const std::vector<member::ServiceReport>& reports,
+                       const Usage& usage) {
+  HealingFit fit;
+  for (const std::vector<DiskId>& disks : choices_of(map, verdict)) {
+    if (!undo && map::obstacle_to_healing(map, disks, now_ms, verdict.group)) continue;
+    const map::HealDisks command{disks, undo, now_ms, verdict.group};
+    const auto obstacle = misfit_of(map, command, reports, usage);
+    if (!obstacle) return {command, fit.misfit};
+    if (!fit.misfit) fit.misfit = obstacle;
   }
-  const Status fits = command.undo ? forecast.check_relief(change) : forecast.check(change);
-  if (fits.ok() || SP_PLANTED_BUG(heal_overfills_disks)) return std::nullopt;
-  return map::Obstacle{map::Hindrance::space, fits.error().message()};
+  return fit;
 }
 
 }  // namespace sp::mgmt

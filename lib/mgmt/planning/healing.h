@@ -31,7 +31,7 @@ struct HealingWatch {
     io::Instant counts_from;  // `since`, or the end of the maintenance of its node
     io::Instant seen{};       // last
   };
-  struct Misfit {  // the last result of misfit_of()
+  struct Misfit {  // the last result of fit_healing()
     std::vector<DiskId> disks;
     std::optional<map::Obstacle> obstacle;
   };
@@ -57,7 +57,7 @@ struct HealingVerdict {
   io::Duration longest{};                 // for which one of the disks is down, or back
   io::Duration left{};                    // of the delay
   HealingScope scope() const { return {group, room}; }
-  // The obstacle is none, or one that misfit_of() has found and that may have gone since.
+  // The obstacle is none, or one that fit_healing() has found and that may have gone since.
   bool is_due() const {
     return !disks.empty() && !(obstacle && obstacle->kind <= map::Hindrance::delay);
   }
@@ -70,14 +70,16 @@ std::vector<HealingVerdict> judge_templates(const map::Map& map, const HealingWa
 // All disks that are down, with the first obstacle of those verdicts.
 HealingVerdict judge_healing(const map::Map& map, const HealingWatch& watch, io::Instant now,
                              int64_t now_ms);
-// What to try for a verdict, in order: all of its disks, and then those of each fault set.
-std::vector<std::vector<DiskId>> choices_of(const map::Map& map, const HealingVerdict& verdict);
 // Of healed disks that are up again: they get their share when they have stayed up for a while.
 HealingVerdict judge_return(const map::Map& map, const HealingWatch& watch, io::Instant now);
 
-// Why the placement after this command does not fit; nothing: it does. Computes that placement.
-std::optional<map::Obstacle> misfit_of(const map::Map& map, const map::HealDisks& command,
-                                       const std::vector<member::ServiceReport>& reports,
-                                       const Usage& usage);
+struct HealingFit {
+  std::optional<map::HealDisks> command;
+  std::optional<map::Obstacle> misfit;  // of the first choice that did not fit
+};
+// Tries all disks of the verdict, and then those of each fault set. Computes their placements.
+HealingFit fit_healing(const map::Map& map, const HealingVerdict& verdict, bool undo,
+                       int64_t now_ms, const std::vector<member::ServiceReport>& reports,
+                       const Usage& usage);
 
 }  // namespace sp::mgmt

@@ -42,7 +42,8 @@ bool lacks_something(const map::Map& map, NodeId node) {
   });
 }
 
-void add_maintenance(const map::Map& map, int64_t now_ms, Findings& findings) {
+void add_maintenance(const map::Map& map, const EndedMaintenance& ended, int64_t now_ms,
+                     Findings& findings) {
   std::vector<std::pair<std::string, std::vector<NodeId>>> notes;  // one for all nodes of a room
   for (const auto& [id, row] : map.maintenance) {
     const std::string why = row.description.empty() ? "" : ", " + row.description;
@@ -56,7 +57,8 @@ void add_maintenance(const map::Map& map, int64_t now_ms, Findings& findings) {
       const auto same = std::ranges::find_if(notes, [&](auto& note) { return note.first == text; });
       (same == notes.end() ? notes.emplace_back(text, std::vector<NodeId>()) : *same)
           .second.push_back(id);
-    } else if (now_ms - row.until_ms < overdue_told_ms && lacks_something(map, id))
+    } else if (now_ms - row.until_ms < overdue_told_ms && !ended.contains(row) &&
+               lacks_something(map, id))
       findings
           .warn(FindingCode::maintenance,
                 fmt::format("the maintenance of node {} was to end at {}{}: it is not back", id,
@@ -74,6 +76,17 @@ std::string sets_and_columns(uint64_t sets, uint64_t columns) {
 }
 
 }  // namespace
+
+void EndedMaintenance::follow(const map::Map& map, int64_t now_ms) {
+  for (const auto& [id, row] : map.maintenance)
+    if (now_ms >= row.until_ms && !contains(row) && !lacks_something(map, id))
+      until_ms[id] = row.until_ms;
+}
+
+bool EndedMaintenance::contains(const map::Maintenance& row) const {
+  const auto known = until_ms.find(row.node);
+  return known != until_ms.end() && known->second == row.until_ms;
+}
 
 std::string in_room_of(const map::Map& map, DiskId disk) {
   const std::string_view room = map::room_of_disk(map, disk);
@@ -113,12 +126,19 @@ uint64_t seconds_at_move_rate(const map::Map& map, const std::vector<SetId>& set
 Draining draining(const map::Map& map, DiskId disk, uint64_t used) {
   Draining left;
   std::vector<SetId> paced;  // they lack no copy
+  std::set<DiskId> awaited;  // a copy leaves only when all that replace it are complete
+  const auto await = [&](DiskId other) {
+    if (other != 0 && other != disk && !map.disk_serves(other)) awaited.insert(other);
+  };
   for (const auto& [id, set] : map.sets) {
     const bool holds = contains(set.acting, disk) || contains(set.base, disk);
     if (!holds && !contains(set.target, disk)) continue;
     ++left.sets;
-    if (contains(set.acting, disk)) paced.push_back(id);
-    left.stuck += contains(map::final_target(map, set), disk) ? 1 : 0;
+    const std::vector<DiskId> target = map::final_target(map, set);
+    left.stuck += contains(target, disk) ? 1 : 0;
+    if (!contains(set.acting, disk)) continue;
+    paced.push_back(id);
+    std::ranges::for_each(target, await);
   }
   for (const auto& [id, band] : map.bands) {
     for (size_t position = 0; position < band.columns.size(); ++position) {
@@ -126,10 +146,22 @@ Draining draining(const map::Map& map, DiskId disk, uint64_t used) {
       if (band.columns[position] != disk && wanted != disk) continue;
       ++left.columns;
       left.columns_stuck += wanted == disk || wanted == 0 ? 1 : 0;
+      await(wanted);
     }
   }
   if (left.empty()) return left;
   left.bytes = used;
+  const auto care = map.disk_care.find(disk);
+  const bool is_paused = care != map.disk_care.end() && care->second.drain == map::Drain::paused;
+  if (!is_paused && left.stuck + left.columns_stuck > 0)
+    left.waits_for =
+        fmt::format("{} have nowhere to go: add disks of another fault set{}",
+                    sets_and_columns(left.stuck, left.columns_stuck), in_room_of(map, disk));
+  else if (!awaited.empty())
+    left.waits_for = fmt::format("its copies cannot leave while {} {} {} down",
+                                 awaited.size() == 1 ? "disk" : "disks", some_numbers(awaited),
+                                 awaited.size() == 1 ? "is" : "are");
+  if (!left.waits_for.empty()) return left;
   const auto row = map.disks.find(disk);
   if (row != map.disks.end()) left.seconds = seconds_to_copy(row->second, used);
   left.seconds = std::max(left.seconds, seconds_at_move_rate(map, paced, used));
@@ -137,8 +169,8 @@ Draining draining(const map::Map& map, DiskId disk, uint64_t used) {
 }
 
 void planned_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
-                      int64_t now_ms, Findings& findings) {
-  add_maintenance(map, now_ms, findings);
+                      const EndedMaintenance& ended, int64_t now_ms, Findings& findings) {
+  add_maintenance(map, ended, now_ms, findings);
   std::map<DiskId, uint64_t> used;
   for (const auto& service : reports)
     for (const auto& disk : service.report.disks)
@@ -172,13 +204,11 @@ void planned_warnings(const map::Map& map, const std::vector<member::ServiceRepo
           .note(FindingCode::disk_drained,
                 fmt::format("{} is being drained, which is paused: {}", who, rest))
           .of_disk(id);
-    else if (left.stuck + left.columns_stuck > 0)
+    else if (!left.waits_for.empty())  // a disk that is down has its own warning
       findings
-          .warn(FindingCode::disk_drained,
-                fmt::format("{} is being drained, and {} have nowhere to go: add "
-                            "disks of another fault set{}",
-                            who, sets_and_columns(left.stuck, left.columns_stuck),
-                            in_room_of(map, id)))
+          .add(left.stuck + left.columns_stuck > 0 ? Severity::warning : Severity::note,
+               FindingCode::disk_drained,
+               fmt::format("{} is being drained, and {}", who, left.waits_for))
           .of_disk(id);
     else
       findings

@@ -1,6 +1,8 @@
 // What sp-status says of planned work: nodes in maintenance, and disks that are being emptied.
 #pragma once
 #include <cstdint>
+#include <map>
+#include <string>
 #include <vector>
 
 #include "api/findings.h"
@@ -10,8 +12,16 @@
 
 namespace sp::mgmt {
 
+// The row of a maintenance outlasts its time. This remembers which nodes were seen complete after
+// that time, so that a later failure is not taken for an overrun. A job calls follow().
+struct EndedMaintenance {
+  std::map<NodeId, int64_t> until_ms;
+  void follow(const map::Map& map, int64_t now_ms);
+  bool contains(const map::Maintenance& row) const;
+};
+
 void planned_warnings(const map::Map& map, const std::vector<member::ServiceReport>& reports,
-                      int64_t now_ms, Findings& findings);
+                      const EndedMaintenance& ended, int64_t now_ms, Findings& findings);
 
 // " in room east", for advice about copies that cannot leave the room of the disk. Otherwise empty.
 std::string in_room_of(const map::Map& map, DiskId disk);
@@ -29,7 +39,8 @@ struct Draining {
   uint64_t stuck = 0;                       // of them: they have nowhere to go
   uint64_t columns = 0, columns_stuck = 0;  // likewise, of bands
   uint64_t bytes = 0;
-  uint64_t seconds = 0;  // about, from now
+  uint64_t seconds = 0;   // about, from now; 0 while it waits
+  std::string waits_for;  // for people; empty if the drain can end as things are
   bool empty() const { return sets == 0 && columns == 0; }
 };
 Draining draining(const map::Map& map, DiskId disk, uint64_t used);

@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "cluster/map/outdated_disks.h"
 #include "mgmt/planning/cures.h"
+#include "mgmt/planning/data_effect.h"
 #include "mgmt/planning/planned_warnings.h"
 #include "mgmt/planning/views.h"
 #include "mgmt/status/parts.h"
@@ -79,27 +80,6 @@ std::set<DiskId> missing_disks(const map::Map& map, const std::vector<SetId>& se
 
 std::string count_text(size_t count) {
   return fmt::format("{} disk set{}", count, count == 1 ? "" : "s");
-}
-
-// The sets that take no writes, of the groups in which none of these holds a volume or snapshot.
-std::map<GroupId, std::set<uint16_t>> stopped_and_unused(const map::Map& map) {
-  std::map<GroupId, std::set<uint16_t>> stopped;
-  for (const auto& [id, set] : map.sets)
-    if (const auto group = map.groups.find(id.group);
-        group != map.groups.end() && (set.acting.size() < group->second.min_copies ||
-                                      !state_of(map, set, group->second.copies).serves))
-      stopped[id.group].insert(id.index);
-  for (auto at = map.volumes.begin(); at != map.volumes.end() && !stopped.empty(); ++at) {
-    const map::Volume& volume = at->second;
-    const auto there = stopped.find(volume.group);
-    if (there == stopped.end() || map::is_in_trash(map, volume.id)) continue;
-    const uint64_t set_count = map.groups.at(volume.group).set_count;
-    const auto holds = [&](uint16_t index) {
-      return objects_on(map, volume, set_count, index) > 0;
-    };
-    if (std::ranges::any_of(there->second, holds)) stopped.erase(there);
-  }
-  return stopped;
 }
 
 // What sets that do not serve wait for, as the map tells it.

@@ -108,8 +108,7 @@ void put_nodes(Json& json, const map::Map& map, const LinkWarnings& links, int64
   put_counts(json, "nodes", up, map.nodes.size());
   put_counts(json, "voters", voting_up, voting);
   if (voting > 2 && voting_up <= voting / 2 + 1 && voting_up < voting)
-    findings.warn(FindingCode::node_down,
-                  "quorum hangs on every voting node that is up: one more lost stops the cluster");
+    findings.warn(FindingCode::node_down, "the cluster stops if one more voting node fails");
 }
 
 void put_services(Json& json, const map::Map& map, const LinkWarnings& links, int64_t now_ms,
@@ -251,7 +250,9 @@ Findings put_parts(Json& json, Context& context, const Result<Reports>& reports)
   put_system(json, context, findings);
   if (quorum) {
     networks.find(findings);
-    planned_warnings(map, known, now_ms, findings);
+    EndedMaintenance& ended = context.core().shared<EndedMaintenance>();
+    ended.follow(map, now_ms);
+    planned_warnings(map, known, ended, now_ms, findings);
     healing_warnings(map, context.core().shared<HealingWatch>(), context.host().clock.now(), now_ms,
                      findings);
     node_warnings(map, known, context.member().time(), findings);

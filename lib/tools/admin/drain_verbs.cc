@@ -14,7 +14,8 @@ namespace {
 
 constexpr char columns[] =
     "id DISK number, softEject DRAINED, empty EMPTY boolean, setsLeft SETS_LEFT number, "
-    "bytesLeft BYTES_LEFT size, secondsLeft SECONDS_LEFT number, columnsLeft COLUMNS_LEFT number";
+    "bytesLeft BYTES_LEFT size, secondsLeft SECONDS_LEFT number, columnsLeft COLUMNS_LEFT number, "
+    "waitsFor WAITS_FOR";
 
 int drain(Remote& remote, const DrainValues& v) {
   if (v.disk.empty()) return remote.list("SpDisksDraining", columns);
@@ -38,7 +39,8 @@ void add_drain_verb(Options& options, Remote& remote, DrainValues& v) {
                          "Number of the disk. Without it, show the progress of all drains.")
       .flag("--pause", v.pause, "Pause the drain. Data that has not moved stays on the disk.")
       .flag("--cancel", v.cancel, "Cancel the drain, and use the disk again.")
-      .flag("--force", v.force, "Proceed even if disks would become too full.");
+      .flag("--force", v.force,
+            "Proceed even if disks would become too full, or the disk is down.");
   const auto wait = add_wait_flag(draining, "the disk is empty");
   draining.check([&v, wait]() -> Status {
     if (*wait && (v.pause || v.cancel))

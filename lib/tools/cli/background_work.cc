@@ -280,6 +280,8 @@ int await_drain(Remote& remote, const std::string& disk) {
           Code::failed,
           fmt::format("the drain of disk {} has no other disk for {} disk sets: see 'sp-status'",
                       disk, amount_in((*drain)["setsWithoutPlace"])));
+    if (const std::string why = (*drain)["waitsFor"].text_or_empty(); !why.empty())
+      return work_goes_on(why);
     return work_goes_on(fmt::format(
         "left: {} disk sets, {} columns, {}{}", amount_in((*drain)["setsLeft"]),
         amount_in((*drain)["columnsLeft"]), format_size(amount_in((*drain)["bytesLeft"])),

@@ -87,8 +87,8 @@ TEST_CASE_FIXTURE(SpreadBench,
     repair = [this] { member.row.buckets.clear(); };
   }
   SUBCASE("a node is in maintenance") {
-    member.row.maintenance[3] = {3};
-    repair = [this] { member.row.maintenance.clear(); };
+    member.row.maintenance[3] = {.node = 3, .until_ms = INT64_MAX};
+    repair = [this] { member.row.maintenance[3].until_ms = 1; };  // its row stays
   }
   SUBCASE("the service reports a trouble") {
     news[service(2)].troubles = {{"the address is in use"}};

@@ -348,6 +348,51 @@ TEST_CASE_FIXTURE(HealBench, "healing: it waits until the copies fit") {
   CHECK(healed(20));
 }
 
+TEST_CASE_FIXTURE(HealBench, "healing: it does not count down to a rebuild that cannot begin") {
+  fail_node(2);
+  CHECK_EQ(waits_for(), "delay");
+  fill(2000);
+  pass(11);
+  CHECK_EQ(waits_for(), "space");
+  fill(100);
+  pass(50);
+  recover();
+  fail_node(3);
+  CHECK_EQ(waits_for(), "placement");
+}
+
+TEST_CASE_FIXTURE(HealBench, "a disk that is down is not taken into use again") {
+  const auto cancel = [this](const char* json) {
+    return call("POST", "DiskSoftEjectCancel/20", json);
+  };
+  fail_disk(20);
+  pass(61);
+  CHECK(mentions(cancel("{}"), "disk 20 is down, so it cannot be used again"));
+  CHECK_EQ(targets(20), 0);
+  SUBCASE("unless by force") { CHECK_EQ(cancel(R"({"force":true})").status, 200); }
+  SUBCASE("until it is back") {
+    return_disk(20);
+    CHECK_EQ(cancel("{}").status, 200);
+  }
+  CHECK_GT(targets(20), 0);
+}
+
+TEST_CASE_FIXTURE(HealBench, "a drain that waits for a disk says so, and promises no time") {
+  const auto drain = [this] { return data("GET", "SpDisksDraining").elements().at(0); };
+  fail_disk(30);
+  const std::string why = "its copies cannot leave while disk 30 is down";
+  CHECK_EQ(post("DiskSoftEject/20")["note"].text_or_empty(), "the drain waits: " + why);
+  complete_recoveries();
+  fill(100);
+  happen(map::SetHealing{});
+  CHECK_EQ(drain()["waitsFor"].text_or_empty(), why);
+  CHECK_EQ(drain()["secondsLeft"].integer_or_zero(), 0);
+  return_disk(30);
+  CHECK_EQ(drain()["waitsFor"].text_or_empty(), "");
+  recover();
+  CHECK(drain()["empty"].boolean_or_false());
+}
+
 TEST_CASE_FIXTURE(HealBench, "healing: it waits until the objects fit") {
   fill(1000);
   for (member::ServiceReport& service : member.report_list) {

@@ -168,6 +168,30 @@ TEST_CASE("the layout is told without a quorum, and no fill that is not known") 
   CHECK(disks.elements()[1]["percent"].is_null());
 }
 
+TEST_CASE("the layout says what a disk that is down means for the data") {
+  Bench bench;
+  map::Map& map = bench.member.row;
+  const auto lose = [&map](DiskId disk) {
+    map.disks.at(disk).up = false;
+    for (auto& [id, set] : map.sets)
+      if (set.acting.size() > 1) std::erase(set.acting, disk);
+  };
+  const auto effect = [&bench] {
+    const Value node = bench.data("GET", "SpLayout")["nodes"].elements().at(2);
+    CHECK(to_json(node["effect"]) != "null");
+    return node["disks"].elements().at(0)["effect"]["text"].text_or_empty();
+  };
+  lose(300);
+  CHECK(effect().ends_with("which survives 1 more failure"));
+  CHECK(mentions(bench.call("GET", "DiskDescribe/300"), "survives 1 more failure"));
+  lose(200);
+  CHECK(effect().ends_with("too few copies left: writes wait"));
+  lose(100);
+  CHECK(effect().starts_with("some of its data is unavailable"));
+  map.volumes.clear();
+  CHECK(effect() == "no volume needs its data");
+}
+
 TEST_CASE("care tells first what has no policy, then what is late, and the lag of sites") {
   CareBench bench;
   bench.member.row.buckets["sites"].pairs["rome"] = "[site:rome]\nid = 2gq.b\nvia = true\n";

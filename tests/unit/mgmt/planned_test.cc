@@ -180,9 +180,11 @@ TEST_CASE("status says once what is planned, and that it takes longer") {
   map::Map map = sample_map();
   map.maintenance[3] = {3, "memory", 1'000'000, 4'600'000};
   map.nodes.at(3).up = false;
-  const auto texts = [&map](int64_t now_ms) {
+  EndedMaintenance ended;
+  const auto texts = [&](int64_t now_ms) {
     Findings findings;
-    planned_warnings(map, {}, now_ms, findings);
+    ended.follow(map, now_ms);
+    planned_warnings(map, {}, ended, now_ms, findings);
     std::string all;
     for (const Finding& one : findings.all())
       all += std::string(severity_text(one.severity)) + ": " + one.text + "\n";
@@ -194,6 +196,10 @@ TEST_CASE("status says once what is planned, and that it takes longer") {
   CHECK(texts(int64_t{30} * 24 * 3600 * 1000).find("maintenance") == std::string::npos);
   CHECK_FALSE(is_expected_down(map, 3, 5'000'000));
   CHECK_FALSE(is_expected_down(map, 3, 0));  // a clock that was set back
+  map.nodes.at(3).up = true;
+  CHECK(texts(5'000'000) == "");
+  map.nodes.at(3).up = false;
+  CHECK(texts(6'000'000) == "");  // a later failure is no overrun
   map.maintenance.clear();
   map.disk_care[101] = {101, map::Drain::on};
   CHECK(texts(0).find("and 2 disk sets have nowhere to go") != std::string::npos);
