@@ -6,60 +6,12 @@ set -euo pipefail
 shopt -s inherit_errexit
 # shellcheck source=tests/system/one_cluster.sh
 . "$(dirname "$0")/one_cluster.sh"
-# shellcheck source=tests/system/browser.sh
-. "$(dirname "$0")/browser.sh"
-leave() { stop_browser; }
-looks=2400 way=page
+# shellcheck source=tests/system/web_steps.sh
+. "$(dirname "$0")/web_steps.sh"
 nasty='-<img src=x onerror=alert(1)> "it'\''s" $(id)'
 host_a=iqn.2026-01.org.example:a host_b=iqn.2026-01.org.example:b
 listed='all("main tbody td:first-child a").map(a => a.textContent).join()'
 
-sign_in() { # token
-  script sync 'one("#leave")?.click(); location.hash = "#/"' >/dev/null
-  fill '#token' "$1"
-  keys "$enter"
-}
-fill() { # selector, text
-  shows '(one(given[0]).focus(), one(given[0]).select(), true)' "$1"
-  paste_text "$2"
-}
-open_volume() { # name
-  go trash
-  shows 'one("#trash")'
-  go "volume/${1/\#/%23}"
-  shows 'text("h1") === given[0] && one("#snapshots")' "$1"
-}
-begin() { # offer, FIELD=TEXT...
-  local pair
-  click "[data-offer=$1]"
-  for pair in "${@:2}"; do fill "#field-${pair%%=*}" "${pair#*=}"; done
-}
-# Makes the change of the open dialog: with its button, or with the command that it shows.
-finish() {
-  local line
-  shows 'one("dialog code") && !text("dialog").includes("Asking")'
-  if [ "$way" = command ]; then
-    line=$(value 'text("dialog code")')
-    keys "$escape"
-    bash -c "$line" >/dev/null </dev/null || fail "this command fails: $line"
-  else
-    click '#send'
-    shows 'text("#refusal") || (!one("dialog[open]") && text("#done"))'
-    [ "$(script sync 'return text("#refusal")')" = '""' ] || fail "refused: $(value 'text("#refusal")')"
-  fi
-}
-is_refused() { # a part of the reason
-  shows '!text("dialog").includes("Asking")'
-  click '#send'
-  shows 'text("#refusal").includes(given[0])' "$1"
-}
-holds() { # condition for jq, command...
-  local said
-  said=$("$2" "$3" --json "${@:4}")
-  jq -e "$1" <<<"$said" >/dev/null || fail "by the $way, ${*:2} does not have $1: $said"
-}
-volume_has() { holds ".[0] | $2" sp-volume show -- "$1"; }
-new_volume() { sp-volume create --template demo --size 4M -- "$1" >/dev/null; }
 write_volume() { # name, file; the volume stays attached
   local device
   sp-attach -- "$1" >/dev/null
@@ -171,9 +123,6 @@ maintain_and_drain() {
   finish
   holds 'length == 0' sp-disk drain
 }
-
-# The view may ask for a volume in the moment between its deletion and the answer to that.
-no_errors() { console_is_quiet "SpVolumeOverview/~.*404|SpSeries.*404${1:+|$1}"; }
 
 # Each change, made with the buttons.
 part_buttons() {
@@ -337,7 +286,9 @@ part_hosts() {
   click '#field-fixed'
   picture portal
   click '#send'
-  begin add-host "name=InitiatorName=$host" user=new secret=twelve-letters networks=127.0.0.0/8
+  begin add-host user=new secret=twelve-letters networks=127.0.0.0/8 name=nqn.2026-01.org.example:new
+  is_refused 'The target group uses iSCSI'
+  fill '#field-name' "InitiatorName=$host"
   shows '!text("dialog code").includes("twelve")'
   click '#send'
   shows 'document.getElementById("hosts-" + given[0]).checked' "$host"
@@ -345,11 +296,19 @@ part_hosts() {
   finish
   wait_for "qemu-img info --image-opts driver=iscsi,transport=tcp,portal=$portal,initiator-name=$host,user=new,password-secret=chap,target=$(
     sp-target exports --json | jq -r '.[0].name') --object secret,id=chap,data=twelve-letters >/dev/null"
+  shows 'text("#connect code").includes("sendtargets --portal " + given[0])' "$portal"
   go hosts
   shows 'text("#hosts td").startsWith("hv1|new") && text("#initiators td").includes("one-way|1") && text("#groups td").startsWith("san|iSCSI|served")'
   shows 'text("#portals td").startsWith(given[0])' "$portal"
   picture hosts
+  begin delete-portal
+  shows 'text("#warning").includes("nobody serves lun") && one("#field-confirmation")'
+  keys "$escape"
   sp-target unexport lun --force >/dev/null
+  # Another view makes the page ask again at once.
+  go trash
+  shows 'one("#trash")'
+  go hosts
   click "[aria-label='Delete $host']"
   finish
   begin delete-portal
@@ -430,7 +389,7 @@ part_roles() {
   shows 'text("#who") === "watcher (viewer)" && !text("nav").includes("Audit")'
   for view in '=.node' 'volumes=#volumes td' 'volume/seen=#snapshots td' 'snapshots=#all-snapshots td' 'trash=#trash td' 'hosts=#portals td' 'disk/101=#drain .known'; do
     go "${view%=*}"
-    shows 'one(given[0]) && !one("[data-offer], #take")' "${view#*=}"
+    shows 'one(given[0]) && !one("[data-offer], #take") && text("#withheld").includes("has the role viewer")' "${view#*=}"
   done
   go audit
   shows 'text("main").includes("may not see")'
@@ -439,7 +398,7 @@ part_roles() {
   open_volume seen
   shows 'one("[data-offer=delete]") && one("[data-offer=revert]") && one("[data-offer=export]")'
   sign_in "$(sp-token create night --role operator)"
-  shows 'one("[data-offer=maintenance]") && !text("nav").includes("Audit")'
+  shows 'one("[data-offer=maintenance]") && !text("nav").includes("Audit") && !one("#withheld")'
   sign_in "$(sp-token create hypervisor --role host --host 1)"
   shows 'text("#who") === "hypervisor (host)" && !text("main").includes("Asking") && !one("[data-offer]")'
   no_errors

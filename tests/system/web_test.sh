@@ -107,10 +107,10 @@ keys monday
 # On a slow machine the cluster may give a snapshot up. Then a person tries again.
 for _ in $(seq 20); do
   keys "$enter"
-  shows 'one("#outcome:is(.ok, .critical)")'
-  [ "$(value 'Boolean(one("#outcome.ok"))')" = false ] || break
+  shows 'one("#done:is(.ok, .critical)")'
+  [ "$(value 'Boolean(one("#done.ok"))')" = false ] || break
 done
-shows 'one("#outcome.ok") && text("#snapshots td:first-child").startsWith("web@monday|")'
+shows 'one("#done.ok") && text("#snapshots td:first-child").startsWith("web@monday|")'
 sp-snap show web@monday >/dev/null
 go volumes
 click '#next'
@@ -187,12 +187,12 @@ cluster kill "$other" --only serve
 shows "one('#health:is(.warning, .critical)') && text('.findings p').includes('${other}01') && text('[data-disk=\"${other}01\"] .badge') === 'down'"
 took "a killed disk shows" "$since" 5000
 shows 'all(".findings li").every(finding => finding.querySelector("code")) && /^(Warning|Critical)/.test(document.title)'
-click "[data-node=\"$other\"] .about a"
+click ".findings a[href='#/node/$other']"
 shows "text('#node .findings').includes('SERVICE-DOWN') && text('#services .badge.critical') === 'down' && all('#disks tbody tr').length === 2"
 picture node
 click '#disks tbody a'
-shows "text('#disk').includes('disks/${other}01') && /Healing(begins in|waits: )/.test(text('#repair')) &&
-  text('#repair code').includes('sp-setup --replace-disk ${other}01 DRIVE')"
+shows "text('#disk').includes('disks/${other}01') && text('#repair').includes('Healinghas nowhere to rebuild') &&
+  text('#effect').includes('survives 1 more failure') && text('#repair code').startsWith('systemctl start sp-serve@1|') && !text('#repair').includes('replace')"
 picture failed-disk
 go "node/$home"
 shows "one('#services .badge.ok') && !text('#node').includes('SERVICE-DOWN') && !one('#repair')"

@@ -4,7 +4,7 @@ import { h } from './dom.js';
 import { count, several, time, withOptions } from './format.js';
 import { badge, card, commands, empty, heading, known, setQuery, table } from './parts.js';
 
-const textFilters = [['volume', 'Volume'], ['token', 'Name of a token'], ['tenant', 'Tenant'], ['call', 'Call']];
+const textFilters = [['volume', 'Volume'], ['token', 'Name of a token'], ['tenant', 'Tenant'], ['call', 'Call, or a part of it']];
 const dayMs = 86400 * 1000;
 
 // The start of a day like 2026-12-28 in milliseconds, or undefined for any other text.
@@ -40,8 +40,8 @@ const sourceOf = ({ source, relay }) => [source || '–', relay && h('p.dim', `t
 function subjectOf(record) {
   const { volumes = [] } = record;
   const isRepeated = ({ name, id }) => !name && volumes.some(other => other.name && other.id === id);
-  const links = volumes.filter(volume => !isRepeated(volume)).map(({ name, id }, at) =>
-    [at > 0 && ', ', h('a', { href: `#/audit?volume=${encodeURIComponent(id ? `~${id}` : name)}` }, name || `~${id}`)]);
+  const links = volumes.filter(volume => !isRepeated(volume)).map(({ name, id }, at, all) =>
+    [at > 0 && (id && id === all[at - 1].id ? ' → ' : ', '), h('a', { href: `#/audit?volume=${encodeURIComponent(id ? `~${id}` : name)}` }, name || `~${id}`)]);
   return [links.length > 0 ? links : record.object, record.arguments !== '{}' && h('p.dim', record.arguments)];
 }
 
@@ -65,7 +65,7 @@ function recordList({ node, records: all, next }, isNewest, isPending, showsInte
   }, text);
   return [
     records.length > 0 ? table(columns, records, record => record.hash)
-      : empty(hidden > 0 ? 'Only records of services match in this part of the log.' : next ? 'No record in this part of the log matches. Older records may.' : 'No record matches. Filters take whole names.'),
+      : empty(hidden > 0 ? 'Only records of services match in this part of the log.' : next ? 'No record in this part of the log matches. Older records may.' : 'No record matches. Volumes, tokens and tenants need their whole names.'),
     h('nav.pager', { 'aria-label': 'Pages' },
       h('span.dim', `This is the log of node ${node}. The command also shows what other nodes have refused.`),
       (showsInternal || hidden > 0) && h('button', { id: 'internal', type: 'button', onclick: () => setQuery({ internal: !showsInternal && '1' }) },
@@ -77,6 +77,7 @@ function recordList({ node, records: all, next }, isNewest, isPending, showsInte
 export function auditLog({ query }) {
   const given = name => query.get(name)?.trim() || undefined;
   const filters = Object.fromEntries(textFilters.map(([name]) => [name, given(name)]));
+  filters.call = filters.call?.toLowerCase();  // so a part of the name is enough
   filters.refused = query.has('refused');
   const cursor = given('cursor');
   const sinceMs = startOf(given('day'));

@@ -1,12 +1,12 @@
 // Recovery points, other sites and plans; and the points of one machine or volume.
 import { may } from './access.js';
 import { askAgain, feed, post } from './api.js';
-import { offer } from './dialog.js';
+import { Action, offer } from './dialog.js';
 import { h } from './dom.js';
 import { count, shell, span, time } from './format.js';
 import { careFindings, findingList, isOverdue } from './health.js';
 import {
-  Action, badge, card, commands, empty, facts, heading, known, link, pager, paging, search, table,
+  badge, card, commands, empty, facts, heading, known, link, pager, paging, search, table,
 } from './parts.js';
 import { pointName, restorePoint } from './restore.js';
 
@@ -95,7 +95,7 @@ export function oneEntity({ name: entity, query }) {
       ['Policy', data.policy], ['Newest point', ago(data.newest, data.time)], ['What is wrong', data.problem],
       ['Volumes', data.volumes.length > 0 && data.volumes.map((name, i) => [i > 0 && ', ', h('a', { href: link('volume', name) }, name)])],
     ])), commands(shell('sp-vcctl status', entity))),
-    one.data && card('points', 'Recovery points', newest && mayHold && holding.field('reason', 'Reason for a hold'), holding.told(),
+    one.data && card('points', 'Recovery points', newest && mayHold && holding.field('reason', 'Reason for a hold'),
       known(one, data => data.total === 0 ? empty('It has no point.') : [table([
         { title: 'Point', cell: point => [h('span.whole', time(point.time)), !point.whole && badge('warning', 'incomplete'),
           Boolean(point.unfrozen) && badge('warning', 'not frozen'), h('p.dim', point.slot)] },

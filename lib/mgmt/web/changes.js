@@ -130,7 +130,7 @@ export function limitVolume(volume) {
         call: `VolumeUpdate/${idOf(volume)}`,
         json: limits,
         command: shell(withOptions('sp-volume update', options), volume.name),
-        done: () => `The limits of ${volume.name} are set.`,
+        done: () => `The limits of ${volume.name} are changed.`,
       };
     },
   };
@@ -193,9 +193,10 @@ export const revertVolume = (volume, snapshot) => ({
   }),
 });
 
-function trashWarning(keptSeconds) {
-  if (keptSeconds === undefined) return 'It goes to the trash for some time. If the trash is turned off, its data is lost permanently.';
+function trashWarning(keptSeconds, { disksNearlyFull }) {
+  if (keptSeconds === undefined) return 'It goes to the trash. If the trash is turned off, or disks are nearly full, its data is lost permanently.';
   if (keptSeconds === 0) return 'The trash is turned off, so its data is lost permanently.';
+  if (disksNearlyFull) return 'Its disks are nearly full, so do not count on the trash: the cluster may delete it permanently within seconds.';
   return `You can restore it from the trash for ${span(keptSeconds)}, unless the cluster needs the space earlier.`;
 }
 
@@ -211,7 +212,7 @@ export const deleteVolume = volume => ({
     call: `VolumeDelete/${idOf(volume)}`,
     json: {},
     command: shell('sp-volume delete --yes', idOf(volume)),
-    warning: trashWarning(volume.keepDeletedSeconds),
+    warning: trashWarning(volume.keepDeletedSeconds, volume),
     typed: volume.name,
     done: () => `Volume ${volume.name} is deleted.`,
     next: () => '#/volumes',
@@ -227,8 +228,8 @@ export const deleteSnapshot = (snapshot, keptSeconds) => ({
     call: `SnapshotDelete/${idOf(snapshot)}`,
     json: {},
     command: shell('sp-snap delete --yes', idOf(snapshot)),
-    warning: trashWarning(keptSeconds),
-    typed: !keptSeconds && snapshot.name,
+    warning: trashWarning(keptSeconds, snapshot),
+    typed: (!keptSeconds || snapshot.disksNearlyFull) && snapshot.name,
     done: () => `Snapshot ${snapshot.name} is deleted.`,
   }),
 });

@@ -3,12 +3,12 @@ import { curves, rangeButtons } from './curves.js';
 import { offers } from './dialog.js';
 import { h } from './dom.js';
 import { bytes, count, inUnit, several, shell, span } from './format.js';
-import { healthCard, layoutFeed, statusFeed } from './health.js';
+import { findingList, health, healthCard, layoutFeed, statusFeed } from './health.js';
 import { badge, bar, card, commands, empty, facts, fillTone, heading, known, link, table } from './parts.js';
 import { diskRepairCard } from './repair.js';
 import { fillOf, templatesFeed, usableTiles } from './space.js';
 import { tenantsCard } from './tenant.js';
-import { drainCard, maintenanceOffer } from './upkeep.js';
+import { drainCard, maintenanceOffer, roomMaintenanceOffer } from './upkeep.js';
 
 // Without a quorum a management service tells the last that it knew.
 export function whileAgreed(one) {
@@ -56,11 +56,13 @@ function nodeRow(node, stale) {
     offers(maintenanceOffer(node)));
 }
 
-function roomRow({ name, disks, space }, stale) {
-  const look = stale ? ['unknown', 'unknown'] : disks.up === disks.all ? ['ok', 'up']
-    : disks.up === 0 ? ['critical', 'down'] : ['warning', `${disks.up} of ${disks.all} disks up`];
+function roomRow({ name, disks, space }, nodes, stale) {
+  const isInMaintenance = nodes.every(node => 'maintenance' in node);
+  const look = stale ? ['unknown', 'unknown'] : isInMaintenance ? ['note', disks.up === 0 ? 'down for maintenance' : 'maintenance']
+    : disks.up === disks.all ? ['ok', 'up'] : disks.up === 0 ? ['critical', 'down'] : ['warning', `${disks.up} of ${disks.all} disks up`];
   return h('li.room', { key: `room ${name}`, 'data-room': name }, h('h3', `Room ${name}`), badge(...look),
-    disks.up > 0 && h('span.dim', `${bytes(space.used)} of ${bytes(space.capacity)} used`));
+    disks.up > 0 && h('span.dim', `${bytes(space.used)} of ${bytes(space.capacity)} used`),
+    offers(roomMaintenanceOffer(name, nodes, isInMaintenance)));
 }
 
 // With two rooms, each stands above its nodes, and the witness comes last.
@@ -68,8 +70,9 @@ function nodeList(nodes, rooms, stale) {
   const rows = chosen => chosen.map(node => nodeRow(node, stale));
   if (!rooms) return h('ul.nodes', rows(nodes));
   const outside = nodes.filter(node => !rooms.some(({ name }) => name === node.room));
+  const inside = room => nodes.filter(node => node.room === room.name);
   return h('ul.nodes',
-    rooms.flatMap(room => [roomRow(room, stale), ...rows(nodes.filter(node => node.room === room.name))]),
+    rooms.flatMap(room => [roomRow(room, inside(room), stale), ...rows(inside(room))]),
     outside.length > 0 && h('li.room', { key: 'outside' }, h('h3', 'In neither room')), rows(outside));
 }
 
@@ -205,12 +208,12 @@ export function oneDisk({ name }) {
     heading(`Disk ${name}`, ['#/', 'Overview'], disk && badge(...diskLook(disk, layout.stale))),
     card('disk', 'The disk', null, known(layout, () => !disk ? empty('The cluster has no such disk.') : facts([
       ['Node', [h('a', { href: link('node', node.id) }, node.name), `, server ${disk.server}`]], ['Device', disk.device], ['Model', disk.model],
-      ['Serial number', disk.serial], ['Description', disk.description], ['Why it is out', disk.stateReason],
+      ['Serial number', disk.serial], ['Description', disk.description], ['Why it is out', disk.downReason ?? disk.stateReason],
       ['Capacity', bytes(disk.capacity)], ['Used', serves ? bytes(disk.used) : 'not known'],
       ['Latency', disk.latencyUs > 0 && inUnit.seconds(disk.latencyUs / 1e6)],
       ['Errors', serves && count(disk.ioErrors)], ['Blocks repaired', serves && count(disk.blocksRepaired)],
       ['Blocks lost', serves && count(disk.blocksLost)], ...driveFacts(disk),
-    ])), disk && commands(shell('sp-disk show', name))),
+    ])), disk && [findingList(health().findings.filter(finding => finding.disks?.includes(disk.id))), commands(shell('sp-disk show', name))]),
     disk && !layout.stale && diskRepairCard(disk, node),
     disk && drainCard(disk),
     disk && card('load', 'Load', rangeButtons(), curves('disk', name, ['iops', 'bytes', 'latency', 'space'])),

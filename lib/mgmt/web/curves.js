@@ -70,7 +70,7 @@ function optionsOf(data, what) {
     dateWindow: [data.from * 1000, end * 1000], labelsUTC: true, includeZero: true, rightGap: 0,
     strokeWidth: 1.5, pointSize: 2, fillGraph: data.lines.length <= 2, fillAlpha: 0.1,
     gridLineColor: colour('--rule'), gridLineWidth: 1, axisLineColor: colour('--rule'),
-    axisLabelFontSize: 11, labelsKMG2: data.unit.startsWith('bytes'),
+    axisLabelFontSize: 11, xAxisHeight: 22, labelsKMG2: data.unit.startsWith('bytes'),
     axes: {
       x: { drawGrid: false, pixelsPerLabel: 56 },
       y: { axisLabelFormatter: value => inUnit[data.unit](value), axisLabelWidth: data.unit.startsWith('bytes') ? 64 : 44, pixelsPerLabel: 22 },

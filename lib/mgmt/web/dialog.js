@@ -175,11 +175,34 @@ export function drawDialog() {
     plan && commands(plan.command))]);
 }
 
+// A change that needs no dialog, with the one field that it has. One is under way at a time.
+export class Action {
+  constructor(subject) {
+    this.subject = subject;
+    this.text = '';
+  }
+  async run(work) {
+    if (this.busy) return;
+    this.busy = true;
+    report('note', 'Under way…');
+    redraw();
+    await work().then(text => report('ok', text), error => report('critical', error.message));
+    this.busy = false;
+    redraw();
+  }
+  field(id, label) {
+    return h('input', {
+      id, placeholder: label, 'aria-label': label, value: this.text, autocomplete: 'off',
+      oninput: event => { this.text = event.target.value; redraw(); },
+    });
+  }
+}
+
 export function forgetOutcome() {
   outcome = null;
 }
 
-// How the last change has ended. It stays until another view or dialog is opened.
+// How the last change has ended. It stays until another view is opened, or another change begins.
 export function lastOutcome() {
   if (outcome?.path !== place().path) forgetOutcome();
   return h('p.outcome', { id: 'done', role: 'status', class: outcome?.tone }, outcome?.text);

@@ -5,10 +5,22 @@ import { choiceField, flagField, listField, offer, offers } from './dialog.js';
 import { h } from './dom.js';
 import { shell, withOptions } from './format.js';
 import { Mistake } from './input.js';
-import { known } from './parts.js';
+import { copyable, known } from './parts.js';
 import { addGroup, addHost, addPortal, protocols, serviceHint } from './targets.js';
 
 const hasHosts = present => Boolean(present) && (present.allHosts || present.hosts.length > 0);
+
+// What a Linux host runs to get the volume; see sp-targets(7).
+export function connectHint({ protocol, name, addresses: [address] }) {
+  if (!address) return false;
+  const [, ip, port] = address.match(/^\[?(.*?)\]?:(\d+)$/);
+  const lines = protocol === 'nvmf'
+    ? [withOptions('nvme connect-all', { transport: 'tcp', traddr: ip, trsvcid: port, 'ctrl-loss-tmo': -1, 'reconnect-delay': 2 })]
+    : [withOptions('iscsiadm', { mode: 'discovery', type: 'sendtargets', portal: address }),
+      withOptions('iscsiadm', { mode: 'node', targetname: name, login: true })];
+  return h('.commands', { id: 'connect' }, h('span.dim', 'On a Linux host'), lines.map(copyable),
+    h('span.dim', 'For secrets and other systems, see man sp-targets.'));
+}
 
 // An export has one group and one right to write for all its hosts, so further hosts get the same.
 function exportFields(present, values, allGroups, allHosts, back) {
@@ -21,7 +33,7 @@ function exportFields(present, values, allGroups, allHosts, back) {
   const groupField = choiceField('group', 'Target group',
     groups.map(({ name, protocol }) => [name, `${name} (${protocols[protocol]})`]));
   const chosen = groups.find(group => group.name === values.group), { protocol } = chosen;
-  const hostOffer = offer('SpTargetHostAdd', 'add-host', 'Add a host', () => addHost(back));
+  const hostOffer = offer('SpTargetHostAdd', 'add-host', 'Add a host', () => addHost(back, protocol));
   const hosts = allHosts.filter(host => host.protocol === protocol && !present?.hosts.includes(host.name));
   return [
     groupField,

@@ -12,6 +12,8 @@ export const bytes = value => scaled(value, 1024, [' B', ' KiB', ' MiB', ' GiB',
 export const count = value => value.toLocaleString('en-US').replaceAll(',', '\u202f');
 export const several = (n, one, more = `${one}s`) => `${count(n)} ${n === 1 ? one : more}`;
 
+export const capital = text => text[0].toUpperCase() + text.slice(1);
+
 // By the units of SpSeries.
 export const inUnit = {
   'ops': value => scaled(value, 1000, ['', ' k', ' M']),

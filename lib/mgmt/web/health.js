@@ -2,8 +2,8 @@
 import { feed } from './api.js';
 import { h } from './dom.js';
 import { firstCommands } from './findings.js';
-import { several, shell, span } from './format.js';
-import { badge, command } from './parts.js';
+import { capital, several, shell, span } from './format.js';
+import { badge, command, link, place } from './parts.js';
 
 export const statusFeed = () => feed('status', 'SpStatus', undefined, 1, 'health');
 export const layoutFeed = () => feed('layout', 'SpLayout', undefined, 1, 'health');
@@ -33,6 +33,9 @@ export function careFindings(care) {
   return found;
 }
 
+// In a maintenance, that is no warning.
+const lacksCopies = ({ sets, bands }) => sets.degraded > 0 || bands?.degraded > 0;
+
 // {tone, word, sentence, findings}; never "ok" of what is not known.
 export function health() {
   const status = statusFeed(), care = feed('care of health', 'SpCare', { limit: 1 }, 30);
@@ -51,15 +54,27 @@ export function health() {
         : worst === 'warning' ? ['warning', 'Warning', 'Volumes are available, but something needs a look']
           : asking ? ['unknown', 'Unknown', 'Asking…']
             : worst === 'unknown' ? ['unknown', 'Unknown', 'Volumes are available, but not all is known']
-              : ['ok', 'Healthy', 'All is well'];
+              : ['ok', 'Healthy', lacksCopies(status.data) ? 'Volumes are available, but lack copies for now' : 'All is well'];
   return { tone, word, sentence, findings };
 }
 
-const capital = text => text[0].toUpperCase() + text.slice(1);
+const linksMax = 8;
+
+// To the nodes and disks that a finding is about, but not to the view that is open.
+function linksOf({ nodes = [], disks = [] }) {
+  const known = layoutFeed().data?.nodes ?? [];
+  const links = [
+    ...known.filter(({ id }) => nodes.includes(id)).map(({ id, name }) => [link('node', id), name]),
+    ...known.flatMap(node => node.disks).filter(({ id }) => disks.includes(id)).map(({ id }) => [link('disk', id), `disk ${id}`]),
+  ].filter(([href]) => href !== `#/${place().path}`);
+  return links.length > 0 && h('span.links', links.slice(0, linksMax).map(([href, text]) => h('a', { href }, text)),
+    links.length > linksMax && h('span.dim', `and ${links.length - linksMax} more`));
+}
 
 export const findingList = findings => findings.length > 0 && h('ul.findings', findings.map(one =>
   h('li', { key: one.code ?? one.fix }, badge(one.severity, capital(one.severity)),
-    h('p', capital(one.text), ' ', one.code && h('span.code', { title: 'The section of man sp-recovery' }, one.code)),
+    h('p', capital(one.text), ' ', one.code && h('span.code', { title: 'The section of man sp-recovery' }, one.code),
+      one.nodes && linksOf(one)),
     command(one.fix))));
 
 export function healthCard() {

@@ -1,5 +1,5 @@
 // The page of a cluster (sp-web(7)): the token, the frame around the views, and which one is shown.
-import { may, seesCluster, whoFeed } from './access.js';
+import { may, seesCluster, whoFeed, withReasonForLack } from './access.js';
 import { ask, keepDrawing, member, redraw, session } from './api.js';
 import { auditLog } from './audit.js';
 import { careOverview, oneEntity } from './care.js';
@@ -135,7 +135,7 @@ function frame() {
         h('button', { id: 'theme', type: 'button', onclick: changeTheme }, theme() === 'dark' ? 'Light' : 'Dark'),
         h('button', { id: 'leave', type: 'button', onclick: () => { session.set(null); redraw(); } }, 'Sign out')))),
     silence(),
-    h('main', { key: here.path, tabindex: -1 }, wayBack(), lastOutcome(), view(here), notEncrypted()),
+    h('main', { key: here.path, tabindex: -1 }, wayBack(), lastOutcome(), withReasonForLack(() => view(here)), notEncrypted()),
   ];
 }
 
@@ -162,6 +162,12 @@ keepDrawing(() => {
 turnsToHttps().catch(() => {});  // signIn() asks again
 prefersDark.onchange = redraw;
 onhashchange = () => { closeDialog(); redraw(); scrollTo(0, 0); };
+// A quick change is over before the second click of a double click, which would make another one.
+addEventListener('click', event => {
+  if (event.detail < 2 || !/** @type {Element} */ (event.target).closest('button.primary, button.hold, [data-offer]')) return;
+  event.preventDefault();
+  event.stopPropagation();
+}, { capture: true });
 onkeydown = event => {
   const field = document.getElementById('search');
   if (event.key !== '/' || !field || event.target.matches('input, dialog *')) return;

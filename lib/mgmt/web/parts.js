@@ -17,7 +17,7 @@ export const link = (view, name) => `#/${view}/${encodeURIComponent(name)}`;
 export function setQuery(changes) {
   const { path, query } = place();
   for (const [name, value] of Object.entries(changes)) value ? query.set(name, value) : query.delete(name);
-  history.replaceState(null, '', `#/${path}?${query}`.replace(/\?$/, ''));
+  history.replaceState(history.state, '', `#/${path}?${query}`.replace(/\?$/, ''));
   redraw();
 }
 
@@ -58,10 +58,11 @@ function atMember(text) {
   return program && !/[&|;]/.test(text) ? `${program} --in=${member}${text.slice(program.length)}` : `# on a node of ${member}: ${text}`;
 }
 
-export function command(ownText) {
-  const text = atMember(ownText);
-  return h('.command', h('code', text), h('button', { type: 'button', onclick: copy, 'aria-label': `Copy ${text}` }, 'Copy'));
-}
+export const copyable = text =>
+  h('.command', h('code', text), h('button', { type: 'button', onclick: copy, 'aria-label': `Copy ${text}` }, 'Copy'));
+
+// For a command that runs on a node of the cluster.
+export const command = text => copyable(atMember(text));
 
 export const commands = (...texts) => h('.commands', h('span.dim', 'As a command'), texts.filter(Boolean).map(command));
 
@@ -120,25 +121,4 @@ export function pager({ offset, total, rows }) {
   return total > rows.length && h('nav.pager', { 'aria-label': 'Pages' },
     h('span.dim', `${count(offset + 1)} to ${count(end)} of ${count(total)}`),
     step('previous', 'Previous', Math.max(offset - 100, 0), offset > 0), step('next', 'Next', end, end < total));
-}
-
-// A change that somebody asks for, one at a time, with how it has ended.
-export class Action {
-  text = '';
-  constructor(subject) { this.subject = subject; }
-  async run(work) {
-    if (this.busy) return;
-    Object.assign(this, { busy: true, tone: 'note', outcome: 'Under way…' });
-    redraw();
-    const [tone, outcome] = await work().then(text => ['ok', text], error => ['critical', error.message]);
-    Object.assign(this, { busy: false, tone, outcome });
-    redraw();
-  }
-  field(id, label) {
-    return h('input', {
-      id, placeholder: label, 'aria-label': label, value: this.text, autocomplete: 'off',
-      oninput: event => { this.text = event.target.value; redraw(); },
-    });
-  }
-  told() { return h('p.outcome', { id: 'outcome', role: 'status', class: this.tone }, this.outcome); }
 }

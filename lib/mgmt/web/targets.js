@@ -2,7 +2,7 @@
 // `back` is optional. It gets the values that were set up, and returns the change that needed them.
 import { choiceField, flagField, secretField, textField } from './dialog.js';
 import { h } from './dom.js';
-import { shell, withOptions } from './format.js';
+import { capital, shell, withOptions } from './format.js';
 import { layoutFeed } from './health.js';
 import { Mistake, readName } from './input.js';
 import { command, known } from './parts.js';
@@ -63,8 +63,9 @@ export const addPortal = (group, back) => ({
 
 const isNvme = name => name.trim().startsWith('nqn.');
 
-export const addHost = back => ({
-  title: 'Add an NVMe/TCP or iSCSI host',
+// `protocol` is optional: that of the target group for which the host is added.
+export const addHost = (back, protocol) => ({
+  title: `Add an ${protocols[protocol] ?? 'NVMe/TCP or iSCSI'} host`,
   verb: 'Add',
   values: { name: '', networks: '', user: '', secret: '' },
   form: values => [
@@ -76,6 +77,9 @@ export const addHost = back => ({
   ],
   plan(values) {
     const name = readName('name', values.name.replace(/^\s*InitiatorName=/, ''));
+    if (protocol && isNvme(name) !== (protocol === 'nvmf')) {
+      throw new Mistake('name', `The target group uses ${protocols[protocol]}. Enter the host's ${isNvme(name) ? 'iSCSI name' : 'NQN'}.`);
+    }
     const network = values.networks.split(/[\s,]+/).filter(Boolean);
     const user = (!isNvme(name) && values.user.trim()) || undefined, secret = values.secret.trim() || undefined;
     return {
@@ -89,16 +93,16 @@ export const addHost = back => ({
   },
 });
 
-const removal = (kind, name, call, json, warning) => ({
+const removal = (kind, name, call, json, warning, typed) => ({
   title: `Delete ${kind} ${name}`,
   verb: 'Delete',
   form: () => null,
-  plan: () => ({ call, json, warning, command: shell(`sp-target delete-${kind}`, name), done: () => `${name} is deleted.` }),
+  plan: () => ({ call, json, warning, typed, command: shell(`sp-target delete-${kind}`, name), done: () => `${name} is deleted.` }),
 });
 
 export const deleteGroup = ({ name }) =>
   removal('group', name, `SpTargetGroupDelete/${encodeURIComponent(name)}`, {}, 'The portals of the group are deleted too.');
-export const deletePortal = ({ address }) =>
-  removal('portal', address, 'SpTargetPortalDelete', { address }, 'Hosts lose their connections to this address.');
+export const deletePortal = ({ address, ifDeleted }) => removal('portal', address, 'SpTargetPortalDelete', { address },
+  ifDeleted ? `${capital(ifDeleted)}.` : 'Hosts lose their connections to this address.', ifDeleted && address);
 export const deleteHost = ({ name }) =>
   removal('host', name, 'SpTargetHostDelete', { name }, 'The cluster forgets the networks and secrets of this host.');

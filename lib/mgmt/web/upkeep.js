@@ -1,4 +1,4 @@
-// The maintenance of nodes, and the drain of disks; dialog.js says what a change is.
+// The maintenance of nodes and rooms, and the drain of disks; dialog.js says what a change is.
 import { ask, feed } from './api.js';
 import { flagField, offer, offers, textField } from './dialog.js';
 import { h } from './dom.js';
@@ -6,22 +6,40 @@ import { bytes, count, shell, span, withOptions } from './format.js';
 import { readDuration } from './input.js';
 import { badge, card, commands, empty, facts, known } from './parts.js';
 
-const stopCheck = ({ mayStop, reasons, notes }) => [
-  h('p', mayStop ? badge('ok', 'It is safe to stop the node') : badge('critical', 'It is not safe to stop the node')),
+// What a maintenance is of. `json` and `command` name it in a request and in a command line.
+const ofNode = node => ({
+  kind: 'node', name: node.name, title: node.name, isUp: node.up,
+  checkCall: `SpNodeCheckStop/${node.id}`, beginCall: 'MaintenanceSet', endCall: 'MaintenanceComplete',
+  json: { nodeId: node.id },
+  command: options => shell(withOptions('sp-node maintenance', options), node.id),
+});
+
+function ofRoom(room, nodes) {
+  const path = encodeURIComponent(room);
+  return {
+    kind: 'room', name: room, title: `room ${room}`, isUp: nodes.every(node => node.up),
+    checkCall: `SpRoomCheckStop/${path}`, beginCall: `SpRoomMaintenanceSet/${path}`, endCall: `SpRoomMaintenanceComplete/${path}`,
+    json: {},
+    command: options => withOptions('sp-node maintenance', { room, ...options }),
+  };
+}
+
+const stopCheck = (kind, { mayStop, reasons, notes }) => [
+  h('p', mayStop ? badge('ok', `It is safe to stop the ${kind}`) : badge('critical', `It is not safe to stop the ${kind}`)),
   [...reasons, ...notes].map(text => h('p.dim', text)),
 ];
 
-const beginMaintenance = node => ({
-  title: `Maintenance of ${node.name}`,
+const beginMaintenance = subject => ({
+  title: `Maintenance of ${subject.title}`,
   verb: 'Begin maintenance',
   values: { duration: '30m', description: '', force: false },
   form(values) {
-    const check = feed(`stop ${node.id}`, `SpNodeCheckStop/${node.id}`, undefined, 2);
+    const { kind, checkCall } = subject, check = feed(checkCall, checkCall, undefined, 2);
     return [
-      h('p', 'Maintenance announces that the node will be offline. It does not stop the node.'),
+      h('p', `Maintenance announces that the ${kind} will be offline. It does not stop the ${kind}.`),
       textField('duration', 'For how long', 'For example 30m or 2h'),
       textField('description', 'Reason (optional)'),
-      known(check, stopCheck),
+      known(check, data => stopCheck(kind, data)),
       (values.force || check.data?.mayStop === false) && flagField('force', 'Begin although it is not safe'),
     ];
   },
@@ -30,32 +48,36 @@ const beginMaintenance = node => ({
     const description = values.description.trim() || undefined;
     const { force } = values;
     return {
-      call: 'MaintenanceSet',
-      json: { nodeId: node.id, duration, description, force },
-      command: shell(withOptions('sp-node maintenance', { for: durationWord, description, force }), node.id),
-      warning: force && 'If you stop the node, volumes may hang until it is back.',
-      typed: force && node.name,
-      done: () => `${node.name} is in maintenance for ${span(duration)}.`,
+      call: subject.beginCall,
+      json: { ...subject.json, duration, description, force },
+      command: subject.command({ for: durationWord, description, force }),
+      warning: force && `If you stop the ${subject.kind}, volumes may hang until it is back.`,
+      typed: force && subject.name,
+      done: () => `The maintenance of ${subject.title} has begun, for ${span(duration)}.`,
     };
   },
 });
 
-const endMaintenance = node => ({
-  title: `End the maintenance of ${node.name}`,
+const endMaintenance = subject => ({
+  title: `End the maintenance of ${subject.title}`,
   verb: 'End maintenance',
-  form: () => h('p', 'The cluster expects the node to be up again.'),
+  form: () => h('p', `The cluster expects the ${subject.kind} to be up again.`),
   plan: () => ({
-    call: 'MaintenanceComplete',
-    json: { nodeId: node.id },
-    command: shell('sp-node maintenance --end', node.id),
-    warning: !node.up && 'The node is still down. The cluster will treat it as failed.',
-    done: () => `The maintenance of ${node.name} has ended.`,
+    call: subject.endCall,
+    json: subject.json,
+    command: subject.command({ end: true }),
+    warning: !subject.isUp && `The ${subject.kind} is not back yet. The cluster will treat what is down as failed.`,
+    done: () => `The maintenance of ${subject.title} has ended.`,
   }),
 });
 
-export const maintenanceOffer = node => 'maintenance' in node
-  ? offer('MaintenanceComplete', 'maintenance', 'End maintenance', () => endMaintenance(node), `End maintenance of ${node.name}`)
-  : offer('MaintenanceSet', 'maintenance', 'Maintenance', () => beginMaintenance(node), `Maintenance of ${node.name}`);
+function offerOfMaintenance(name, subject, hasBegun) {
+  const [call, text, make] = hasBegun ? [subject.endCall, 'End maintenance', endMaintenance] : [subject.beginCall, 'Maintenance', beginMaintenance];
+  return offer(call.split('/')[0], name, text, () => make(subject), `${text} of ${subject.title}`);
+}
+
+export const maintenanceOffer = node => offerOfMaintenance('maintenance', ofNode(node), 'maintenance' in node);
+export const roomMaintenanceOffer = (room, nodes, hasBegun) => offerOfMaintenance('room-maintenance', ofRoom(room, nodes), hasBegun);
 
 const drainSteps = {
   drain: {
@@ -99,8 +121,10 @@ function drainOffer(name, disk) {
 function drainFacts(drain) {
   if (!drain) return empty('The disk is not being drained.');
   const isPaused = drain.softEject === 'paused';
+  const waits = !isPaused && drain.waitsFor;
   return facts([
-    ['State', drain.empty ? badge('ok', 'empty') : badge('note', isPaused ? 'paused' : 'draining')],
+    ['State', drain.empty ? badge('ok', 'empty') : waits ? badge('warning', 'waits') : badge('note', isPaused ? 'paused' : 'draining')],
+    ['Why it waits', waits], ['Begun by', drain.healed && 'healing, which ends the drain when the disk is back'],
     ['Replicated parts left', count(drain.setsLeft)],
     ['Erasure-coded parts left', drain.columnsLeft > 0 && count(drain.columnsLeft)],
     ['Data left', bytes(drain.bytesLeft)],
@@ -115,6 +139,6 @@ export function drainCard(disk) {
   const buttons = drains.data && offers(
     !isOn && drainOffer('drain', disk),
     isOn && !drain.empty && drainOffer('pause', disk),
-    drain && drainOffer('undrain', disk));
+    drain && !disk.downReason && drainOffer('undrain', disk));
   return card('drain', 'Drain', buttons, known(drains, () => drainFacts(drain)), commands('sp-disk drain'));
 }

@@ -9,13 +9,13 @@ import {
 import { otherTags, purposeOf, subtitleOf, tagList, titleOf } from './clouds.js';
 import { diskTile } from './cluster.js';
 import { curves, figure, latest, liveNote, noDygraphs, rangeButtons, seriesFeed, whyNone } from './curves.js';
-import { offer, offers } from './dialog.js';
+import { Action, offer, offers } from './dialog.js';
 import { h } from './dom.js';
-import { exportVolume, unexportVolume } from './exports.js';
+import { connectHint, exportVolume, unexportVolume } from './exports.js';
 import { bytes, count, inUnit, several, shell, span, time } from './format.js';
 import { layoutFeed } from './health.js';
 import {
-  Action, badge, card, commands, empty, facts, heading, known, link, pager, paging, search, setQuery, table,
+  badge, card, commands, empty, facts, heading, known, link, pager, paging, search, setQuery, table,
 } from './parts.js';
 import { cancelMove, moveVolume, renameVolume } from './placing.js';
 import { storedOf } from './space.js';
@@ -61,7 +61,7 @@ function usersCard(one) {
     })),
     ...exports.map(row => ({
       how: `Export by ${row.protocol || 'no group'} to ${row.allHosts ? 'all hosts' : row.hosts.join(', ') || 'no host'}`,
-      node: row.owner && computerName(row.node), where: `${row.name} at ${row.addresses.join(', ') || 'no address'}`,
+      node: row.owner && computerName(row.node), where: `${row.protocol === 'nvmf' ? `Namespace ${row.number} of ` : ''}${row.name} at ${row.addresses.join(', ') || 'no address'}`,
       state: row.serving ? badge('ok', 'served') : badge('critical', 'not served'),
     })),
     ...share ? [{ how: 'Share by NFS', where: share }] : [],
@@ -78,7 +78,7 @@ function usersCard(one) {
       { title: 'Access', class: 'name', cell: row => row.how }, { title: 'Computer', class: 'name', cell: row => row.node || '–' },
       { title: 'Device or address', class: 'name', cell: row => row.where || '–' }, { title: 'State', cell: row => row.state ?? '–' },
     ], rows, row => row.how);
-  }), commands('sp-attach --list', one.data.exports.length > 0 && 'sp-target exports', one.data.share && 'sp-share list'));
+  }), one.data.exports.map(connectHint), commands('sp-attach --list', one.data.exports.length > 0 && 'sp-target exports', one.data.share && 'sp-share list'));
 }
 
 // VolumeCare deletes the snapshots of a recovery point together.
@@ -107,7 +107,6 @@ function snapshotsCard(one) {
     : row.targetDeleteDate ? `until ${time(row.targetDeleteDate)}` : 'until it is deleted';
   return card('snapshots', 'Snapshots',
     mayTake && h('form', { onsubmit }, taking.field('snapshot-name', 'Name (optional)'), h('button.primary', { id: 'take' }, 'Take a snapshot')),
-    taking.told(),
     known(one, ({ snapshots }) => snapshots.total === 0 ? empty('It has no snapshot.') : [table([
       { title: 'Name', class: 'wide', cell: row => row.name },
       { title: 'Size', class: 'number', cell: row => bytes(row.size) },
@@ -144,9 +143,14 @@ const volumeOffers = volume => offers(
   offer('VolumeDelete', 'delete', 'Delete', () => deleteVolume(volume)));
 
 // The view stays with the volume that had the name at first, even if another one gets that name.
+// The browser's history keeps its id, so that Back and a reload find it under a new name.
 function volumeFeed(name, query) {
-  const slot = `volume ${name}`, first = lastAnswer(slot);
-  return feed(slot, `SpVolumeOverview/${first ? idOf(first) : encodeURIComponent(name)}`, paging(query), 2);
+  const slot = `volume ${name}`, first = lastAnswer(slot), id = first ? idOf(first) : history.state?.volume;
+  const one = feed(slot, `SpVolumeOverview/${id ?? encodeURIComponent(name)}`, paging(query), 2);
+  if (first && !history.state) history.replaceState({ volume: id }, '');
+  if (first || !id || one.error?.name !== 'objectDoesNotExist') return one;
+  history.replaceState(null, '');
+  return volumeFeed(name, query);
 }
 
 export function oneVolume({ name: asked, query }) {
