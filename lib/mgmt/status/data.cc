@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "cluster/map/outdated_disks.h"
 #include "mgmt/planning/cures.h"
+#include "mgmt/planning/data_effect.h"
 #include "mgmt/planning/planned_warnings.h"
 #include "mgmt/planning/views.h"
 #include "mgmt/status/parts.h"
@@ -97,29 +98,6 @@ class Standstills {
  private:
   std::set<SetId> overdue_;
 };
-
-// The sets that take no writes, of the groups in which none of these holds a volume or snapshot.
-std::map<GroupId, std::set<uint16_t>> stopped_and_unused(const map::Map& map,
-                                                         const Standstills& standstills) {
-  std::map<GroupId, std::set<uint16_t>> stopped;
-  for (const auto& [id, set] : map.sets)
-    if (const auto group = map.groups.find(id.group);
-        group != map.groups.end() &&
-        (set.acting.size() < group->second.min_copies ||
-         standstills.has(map, state_of(map, set, group->second.copies))))
-      stopped[id.group].insert(id.index);
-  for (auto at = map.volumes.begin(); at != map.volumes.end() && !stopped.empty(); ++at) {
-    const map::Volume& volume = at->second;
-    const auto there = stopped.find(volume.group);
-    if (there == stopped.end() || map::is_in_trash(map, volume.id)) continue;
-    const uint64_t set_count = map.groups.at(volume.group).set_count;
-    const auto holds = [&](uint16_t index) {
-      return objects_on(map, volume, set_count, index) > 0;
-    };
-    if (std::ranges::any_of(there->second, holds)) stopped.erase(there);
-  }
-  return stopped;
-}
 
 // What sets that do not serve wait for, as the map tells it.
 class SetTroubles {
@@ -348,7 +326,7 @@ void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t n
   std::vector<SetId> below;
   SetTroubles troubles(map);
   const Standstills standstills(reports);
-  const auto unused = stopped_and_unused(map, standstills);
+  const auto unused = stopped_and_unused(map, [&](const SetState& state) { return standstills.has(map, state); });
   for (const auto& [group, indexes] : unused)
     findings.warn(FindingCode::writes_wait,
                   fmt::format("template {}: a new volume would wait for {}; "
