@@ -96,7 +96,7 @@ sp_module(backup/sites USES stream volumecare)
 sp_module(backup/stores USES sites LIBRARIES zstd)
 
 sp_module(mgmt/planning USES audit sites)
-sp_module(mgmt/requests USES planning LIBRARIES Threads::Threads)
+sp_module(mgmt/requests USES planning state LIBRARIES Threads::Threads)
 sp_module(mgmt/system USES requests)
 sp_module(mgmt/jobs USES system)
 sp_module(mgmt/moves USES system)

@@ -5,6 +5,23 @@
 
 namespace sp::api {
 
+struct ErasureSettings {
+  static constexpr uint64_t after_ms_max = uint64_t{3650} * 24 * 3600 * 1000;
+  static constexpr uint64_t rate_min = 64U << 10, rate_max = uint64_t{1} << 40;
+  std::string scheme{};
+  std::optional<uint64_t> after_ms{}, rate{};
+  void fields(Schema& v) {
+    v("scheme", scheme, as::optional | as::choice("2+2 4+2 8+2 none"));
+    v("afterMs", after_ms, as::range(0, INT64_MAX));
+    v.check(after_ms.value_or(0) <= after_ms_max,
+            "the age at which data are coded (afterMs) is ten years at the most");
+    v("rate", rate, as::range(0, INT64_MAX));
+    v.check(rate.value_or(0) == 0 || (rate >= rate_min && rate <= rate_max),
+            "rate is in bytes a second: " + format_size(rate_min) + " to " + format_size(rate_max) +
+                ", or 0 to pause");
+  }
+};
+
 // What creating and updating share. Each declares `place_all` itself, because only one needs it.
 struct TemplateSettings {
   std::string place_all{};
@@ -13,6 +30,7 @@ struct TemplateSettings {
   Deferred<uint64_t> min_copies{};  // at most the copies that the template will have
   std::optional<uint64_t> size_bytes{};
   LimitsWish limits{};
+  std::optional<ErasureSettings> erasure{};
   void fields(Schema& v) {
     v("placeTail", place_tail, as::name(NameKind::placement_group));
     v("placeHead", place_head, as::name(NameKind::placement_group));
@@ -20,6 +38,7 @@ struct TemplateSettings {
     v("minCopies", min_copies, as::optional);
     v("size", size_bytes, as::size);
     limits.fields(v);
+    v("erasure", erasure);
 
     // Drivers send these, but only their empty values are supported.
     bool reuse_server = false;
@@ -57,7 +76,6 @@ struct VolumeTemplateUpdate {
   std::optional<std::string> rename{};
   bool propagate = false, force = false;
   bool drop_copies = false;  // confirms a lower `replication`
-  bool dry_run = false;
   void fields(Schema& v) {
     v.path(name);
     v("rename", rename, as::name(NameKind::template_));
@@ -66,7 +84,6 @@ struct VolumeTemplateUpdate {
     v("propagate", propagate, as::optional);
     v("force", force, as::optional | as::skips_space_check);
     v("dropCopies", drop_copies, as::optional);
-    v("dryRun", dry_run, as::optional);
   }
 };
 
@@ -89,21 +106,13 @@ struct SpTemplateErasure {
   static constexpr CallInfo call{"POST", "SpTemplateErasure/{template}",
                                  "Set the erasure coding of a template; see sp-erasure(7).",
                                  needs(Role::operator_)};
-  static constexpr uint64_t after_ms_max = uint64_t{3650} * 24 * 3600 * 1000;
-  static constexpr uint64_t rate_min = 64U << 10, rate_max = uint64_t{1} << 40;
-  std::string name{}, scheme{};
-  std::optional<uint64_t> after_ms{}, rate{};
+  std::string name{};
+  ErasureSettings settings{};
   bool force = false;
+
   void fields(Schema& v) {
     v.path(name);
-    v("scheme", scheme, as::optional | as::choice("2+2 4+2 8+2 none"));
-    v("afterMs", after_ms, as::range(0, INT64_MAX));
-    v.check(after_ms.value_or(0) <= after_ms_max,
-            "the age at which data are coded (afterMs) is ten years at the most");
-    v("rate", rate, as::range(0, INT64_MAX));
-    v.check(rate.value_or(0) == 0 || (rate >= rate_min && rate <= rate_max),
-            "rate is in bytes a second: " + format_size(rate_min) + " to " + format_size(rate_max) +
-                ", or 0 to pause");
+    settings.fields(v);
     v("force", force, as::optional);
   }
 };

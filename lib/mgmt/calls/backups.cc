@@ -157,7 +157,6 @@ Reply move_to_remote(Context& context, const Result<const map::Volume*>& found,
   const std::string others = request.on_attached.empty() ? "fail" : request.on_attached;
   return begin_departure(context, {.volume = row->id,
                                    .to = member->id,
-                                   .is_dry_run = request.options.dry_run,
                                    .on_attached = others,
                                    .with_remains = with_remains,
                                    .allows_weaker = request.options.allow_weaker,

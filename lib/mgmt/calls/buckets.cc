@@ -45,6 +45,10 @@ Reply bucket_create(Context& context, BucketCreate request) {
   return context.commit(map::CreateBucket{request.bucket});
 }
 
+Reply existing_bucket(Context& context, BucketCreate request) {
+  return context.map().buckets.contains(request.bucket) ? context.ok() : nothing_exists;
+}
+
 Reply bucket_delete(Context& context, BucketDelete request) {
   SP_CHECK(find_bucket(context.map(), request.bucket));
   return context.commit(map::DeleteBucket{request.bucket});
@@ -90,7 +94,7 @@ CallRows bucket_calls() {
       bucket_list,
       {{"GET", "KV/Get/{bucket}/{key...}", "Return one key and its value.", needs(Role::viewer)},
        bucket_get},
-      bucket_create,
+      Call(bucket_create).or_existing(existing_bucket),
       bucket_delete,
       bucket_set};
 }

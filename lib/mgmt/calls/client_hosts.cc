@@ -3,6 +3,7 @@
 
 #include "api/calls/security.h"
 #include "cluster/map/departure_rules.h"
+#include "mgmt/calls/existing.h"
 #include "mgmt/calls/node_key_calls.h"
 #include "mgmt/planning/security_points.h"
 #include "mgmt/requests/context.h"
@@ -83,6 +84,17 @@ Reply client_host_add(Context& context, SpHostAdd request) {
   return invite_host(context, add, add.name, add.until_ms);
 }
 
+// Each request has a new temporary key, so the host keeps the one that it has.
+Reply existing_client_host(Context& context, SpHostAdd request) {
+  const auto found = own_client_host_named(context.map(), request.name);
+  if (!found.ok() || (*found)->name != request.name) return nothing_exists;
+  Differences differences;
+  if (request.id != 0)
+    differences.add("id", std::to_string((*found)->id), std::to_string(request.id));
+  differences.add_if_given("room", (*found)->room, request.room);
+  return differences.verdict(fmt::format("host '{}'", request.name), context.ok());
+}
+
 Reply client_host_set_room(Context& context, SpHostSetRoom request, Fields& faults) {
   SP_TRY(const map::ClientHost* row, client_host_named(context.map(), request.host));
   SP_CHECK(faults.finish());
@@ -119,7 +131,7 @@ CallRows client_host_calls() {
        client_hosts_list},
       {{"GET", "SpHostDescribe/{host}", "Show one host that is no node.", needs(Role::viewer)},
        client_host_describe},
-      client_host_add,
+      Call(client_host_add).or_existing(existing_client_host),
       client_host_set_room,
       client_host_invite,
       {{"POST", "SpHostRotateKey/{host}", "Tell a host to replace its key.", needs(Role::admin)},

@@ -6,6 +6,7 @@
 #include "api/calls/locations.h"
 #include "backup/volumecare/store_config.h"
 #include "cluster/map/system_rules.h"
+#include "mgmt/calls/existing.h"
 #include "mgmt/calls/sites.h"
 #include "mgmt/planning/views.h"
 
@@ -86,13 +87,23 @@ Status check_free(const Sites& sites, const std::string& name) {
   return Error(Code::exists, fmt::format("location {} exists already", care::in_quotes(name)));
 }
 
+std::string site_id_of(const LocationAdd& request) {
+  return request.id.find('.') == std::string::npos ? request.id + "." + only_cluster : request.id;
+}
+
+Reply existing_location(Context& context, LocationAdd request) {
+  const Result<Site> site = site_named(context.map(), request.name);
+  if (!site.ok()) return nothing_exists;
+  Differences differences;
+  differences.add("id", site->id, site_id_of(request));
+  return differences.verdict("location " + care::in_quotes(request.name), context.ok());
+}
+
 Status add_location(const map::Map&, const LocationAdd& request, Sites& sites) {
   SP_CHECK(check_free(sites, request.name));
   Site& site = sites[request.name] = {.name = request.name,
                                       .section = {.kind = "site", .name = request.name}};
-  put_entry(
-      site, "id",
-      request.id.find('.') == std::string::npos ? request.id + "." + only_cluster : request.id);
+  put_entry(site, "id", site_id_of(request));
   return {};
 }
 
@@ -131,6 +142,15 @@ Status add_cluster(const map::Map&, const ClusterAdd& request, Sites& sites) {
     return Error(Code::exists, fmt::format("that is cluster {} already", site->cluster));
   put_entry(*site, "cluster", request.name.empty() ? request.location + "-cl" : request.name);
   return {};
+}
+
+Reply existing_cluster(Context& context, ClusterAdd request) {
+  const Result<Site> site = site_named(context.map(), request.location);
+  if (!site.ok() || site->cluster.empty()) return nothing_exists;
+  Differences differences;
+  differences.add("id", site->id.substr(site->id.find('.') + 1), request.id);
+  differences.add_if_given("name", site->cluster, request.name);
+  return differences.verdict("the cluster of location " + site->name, context.ok());
 }
 
 Status remove_cluster(const map::Map&, const ClusterRemove& request, Sites& sites) {
@@ -183,6 +203,30 @@ Status add_bridge(const map::Map&, const RemoteBridgeAdd& request, Sites& sites)
   return {};
 }
 
+std::string keys_of_bridge(const Bridge& bridge) {
+  return bridge.host_key.empty() ? bridge.key : bridge.key + ", " + bridge.host_key;
+}
+
+// A site has the longest delay that one of its bridges has asked for.
+Reply existing_bridge(Context& context, RemoteBridgeAdd request) {
+  SP_TRY(const Sites sites, sites_in(context.map()));
+  for (const auto& [location, site] : sites) {
+    for (const auto& [key, bridge] : bridges_of(site)) {
+      if (bridge.address != request.ip || request.no_crypto) continue;
+      Differences differences;
+      if (request.remote.empty() || request.remote != site.cluster)
+        differences.add("location", location,
+                        request.remote.empty() ? request.location : request.remote);
+      differences.add("publicKey", keys_of_bridge(bridge), request.public_key);
+      if (request.min_delete_delay_s > site.min_delete_delay_s)
+        differences.add("minimumDeleteDelay", std::to_string(site.min_delete_delay_s),
+                        std::to_string(request.min_delete_delay_s));
+      return differences.verdict("bridge " + request.ip, context.ok());
+    }
+  }
+  return nothing_exists;
+}
+
 Status remove_bridge(const map::Map&, const RemoteBridgeRemove& request, Sites& sites) {
   for (auto& [location, site] : sites) {
     for (const auto& [key, bridge] : bridges_of(site)) {
@@ -233,8 +277,7 @@ Reply remote_bridges_list(Context& context) {
       json.begin_object().put("ip", bridge.address).put("location", site.name);
       if (!site.cluster.empty()) json.put("cluster", site.cluster);
       json.put("remote", site.cluster.empty() ? site.name : site.cluster);
-      json.put("publicKey",
-               bridge.host_key.empty() ? bridge.key : bridge.key + ", " + bridge.host_key);
+      json.put("publicKey", keys_of_bridge(bridge));
       json.put_number("minimumDeleteDelay", static_cast<uint64_t>(site.min_delete_delay_s));
       json.put_boolean("noCrypto", false).end_object();
     }
@@ -265,14 +308,14 @@ CallRows location_calls() {
           {{"GET", "RemoteBridgesList", "List the bridges, which are the addresses of other sites.",
             needs(Role::viewer)},
            remote_bridges_list},
-          sites_editor<LocationAdd, add_location>,
+          Call(sites_editor<LocationAdd, add_location>).or_existing(existing_location),
           sites_editor<LocationRemove, remove_location>,
           sites_editor<LocationUpdate, update_location>,
           sites_editor<LocationRename, rename_location>,
-          sites_editor<ClusterAdd, add_cluster>,
+          Call(sites_editor<ClusterAdd, add_cluster>).or_existing(existing_cluster),
           sites_editor<ClusterRemove, remove_cluster>,
           sites_editor<ClusterRename, rename_cluster>,
-          sites_editor<RemoteBridgeAdd, add_bridge>,
+          Call(sites_editor<RemoteBridgeAdd, add_bridge>).or_existing(existing_bridge),
           sites_editor<RemoteBridgeRemove, remove_bridge>};
 }
 

@@ -54,14 +54,6 @@ Reply volumes_moving(Context& context, SpVolumesMoving) {
   return json.end_array().take();
 }
 
-struct MoveUnneeded : Changed {
-  bool is_unchanged = true;
-  void fields(Schema& v) {
-    Changed::fields(v);
-    v("unchanged", is_unchanged);
-  }
-};
-
 // A repeated request changes nothing. Only a rebase copies a volume within its template.
 Reply move_to_template(Context& context, const map::Volume& volume, const map::MoveVolume& move,
                        bool force) {
@@ -69,12 +61,26 @@ Reply move_to_template(Context& context, const map::Volume& volume, const map::M
   if (destination_of(map, volume) != move.template_name ||
       map::departure_of(map, volume.id) != nullptr)
     return begin_move(context, move, force);
-  if (volume.template_name == move.template_name) return encode(MoveUnneeded{{map.index}});
+  if (volume.template_name == move.template_name) return context.ok();
   const map::Move& running = map.moves.at(volume.id);
   const bool is_same = running.pace == move.pace &&
                        (!force || map.volumes.at(running.copy).tags.contains(forced_move_tag));
   if (is_same) return context.ok();
   return begin_move(context, move, force);
+}
+
+// Whether the volume is in this member, or on its way there. An empty `template_name` fits any.
+bool is_bound_for(const map::Map& map, const map::Volume& volume, ClusterId member,
+                  const std::string& template_name, const map::Limits& pace) {
+  const map::Departure* const running = map::departure_of(map, volume.id);
+  if (running != nullptr &&
+      (running->phase == map::DeparturePhase::cancelled || running->pace != pace))
+    return false;
+  if ((running != nullptr ? running->to : map.cluster.id) != member) return false;
+  return template_name.empty() ||
+         template_name == (running != nullptr
+                               ? map::template_at_destination(map, *running, volume.id)
+                               : destination_of(map, volume));
 }
 
 Reply volume_move(Context& context, SpVolumeMove request, Fields& faults) {
@@ -89,11 +95,12 @@ Reply volume_move(Context& context, SpVolumeMove request, Fields& faults) {
   move.volume = volume->id;
   if (!request.to) return move_to_template(context, *volume, move, request.force);
   SP_TRY(const map::SystemMember* const member, named_member(context, *request.to));
+  if (is_bound_for(context.map(), *volume, member->id, request.placement.template_name, move.pace))
+    return context.ok();
   return begin_departure(context, {.volume = volume->id,
                                    .to = member->id,
                                    .template_name = request.placement.template_name,
                                    .pace = move.pace,
-                                   .is_dry_run = request.options.dry_run,
                                    .allows_weaker = request.options.allow_weaker,
                                    .merges = request.options.merge});
 }

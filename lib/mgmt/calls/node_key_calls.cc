@@ -58,8 +58,7 @@ Reply node_revoke(Context& context, SpNodeRevoke request, Fields& faults) {
                     fmt::format("the cluster depends on node {0}; see 'sp-node "
                                 "check-stop {0}'. With --force, volumes may have to wait",
                                 node->id));
-  if (!request.dry_run)
-    SP_AWAIT_CHECK(shut_out(context, node->id, map::RevokeKey{node->id, context.time_ms()}));
+  SP_AWAIT_CHECK(shut_out(context, node->id, map::RevokeKey{node->id, context.time_ms()}));
   co_return encode(NodeRevoked{context.map().cluster.node_keys_required});
 }
 

@@ -8,6 +8,7 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls/arguments.h"
+#include "mgmt/calls/existing.h"
 #include "mgmt/calls/node_key_calls.h"
 #include "mgmt/system/member_levels.h"
 #include "platform/base/client_id.h"
@@ -85,6 +86,20 @@ Reply node_add(Context& context, SpNodeAdd request, Fields& faults) {
   return context.commit(add);
 }
 
+Reply existing_node(Context& context, SpNodeAdd request) {
+  const auto found = context.map().nodes.find(request.id);
+  if (found == context.map().nodes.end()) return nothing_exists;
+  const map::Node& node = found->second;
+  Differences differences;
+  differences.add("name", node.name, request.name);
+  differences.add("address", node.address, request.address);
+  differences.add_if_given("faultSet", node.fault_set, request.fault_set);
+  differences.add_if_given("room", node.room, request.room);
+  differences.add("voting", fmt::to_string(node.voting),
+                  fmt::to_string(request.voting.value_or(node.voting)));
+  return differences.verdict(fmt::format("node {}", node.id), context.ok());
+}
+
 Reply node_remove(Context& context, SpNodeRemove request, Fields& faults) {
   SP_CO_TRY(const map::Node* node, node_named(context.map(), request.node));
   SP_CO_CHECK(faults.finish());
@@ -131,7 +146,7 @@ Reply feature_level_raise(Context& context, SpFeatureLevelRaise request, Fields&
 CallRows node_calls() {
   return {{{"GET", "SpNodesList", "List the nodes, including removed nodes.", needs(Role::viewer)},
            nodes_list},
-          node_add,
+          Call(node_add).or_existing(existing_node),
           node_remove,
           server_forget,
           node_set_voting,

@@ -103,7 +103,9 @@ Reply point_revert_check(Context& context, SpPointRevertCheck request) {
 
 Reply point_revert(Context& context, SpPointRevert request) {
   SP_CO_CHECK(context.check_may_wait());
+  context.count_as_change();
   CallerProcess process(context);
+  if (context.is_dry_run()) SP_AWAIT_RETURN(look_and_revert(process, nullptr, request));
   keeper::Lock lock(process, process);
   SP_AWAIT_CHECK(lock.take(revert_lock_patience));
   SP_AWAIT_VALUE(Result<ReplyBody> reply, look_and_revert(process, &lock, request));

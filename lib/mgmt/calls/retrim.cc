@@ -42,6 +42,7 @@ Task<Result<Answered>> ask_server_of(Context& context, DiskId id, wire::Message 
   if (servers == nullptr)
     co_return error_named(names::not_supported, "this service has no connections to servers");
   SP_CO_CHECK(context.check_may_wait());
+  SP_CO_CHECK(context.begin_outside_map());
   auto answer = Task<Result<wire::Message>>::from_callback(
       [&](auto done) { servers->request(*server, 0, std::move(message), done); });
   // Through Context::wait, so that the request counts as one that waits.

@@ -8,6 +8,7 @@
 #include "cluster/map/network.h"
 #include "cluster/map/share_options.h"
 #include "cluster/map/target_rules.h"
+#include "mgmt/calls/existing.h"
 #include "mgmt/calls/target_steps.h"
 #include "mgmt/planning/target_views.h"
 #include "mgmt/requests/context.h"
@@ -62,12 +63,10 @@ ShareState state_of_share(const map::Map& map, const map::Share& share,
   return found;
 }
 
-void put_share(Json& json, const map::Map& map, const map::Share& share,
-               const Result<Reports>& reports) {
-  const ShareState state = state_of_share(map, share, reports);
+// Into an open object.
+void put_share_settings(Json& json, const map::Map& map, const map::Share& share) {
   const bool v6 = share.ip.find(':') != std::string::npos;
-  json.begin_object()
-      .put("name", share.name)
+  json.put("name", share.name)
       .put("volume", exported_name(map, share.volume))
       .put("address", fmt::format("{}/{}", share.ip, share.prefix))
       .put("source", fmt::format("{}{}{}:/{}", v6 ? "[" : "", share.ip, v6 ? "]" : "", share.name));
@@ -79,6 +78,15 @@ void put_share(Json& json, const map::Map& map, const map::Share& share,
   json.end_array();
   for (const ShareSwitch& one : share_switches)
     json.put_boolean(one.member, share.options.contains(one.option));
+  const auto file_system = share.options.find(map::share_option::file_system);
+  json.put("fileSystem", file_system == share.options.end() ? "" : file_system->second);
+  json.put_boolean("ownHandles", share.options.contains(map::share_option::own_handles));
+}
+
+void put_share(Json& json, const map::Map& map, const map::Share& share,
+               const Result<Reports>& reports) {
+  const ShareState state = state_of_share(map, share, reports);
+  put_share_settings(json.begin_object(), map, share);
   json.put_number("node", share.owner == 0 ? 0 : service_of_client(share.owner).node)
       .put("state", state.state)
       .put("trouble", state.trouble)
@@ -111,23 +119,43 @@ void set_share_switches(map::Share& row, const ShareSwitches& switches) {
   }
 }
 
-Reply share_create(Context& context, SpShareCreate request, Fields& faults) {
-  map::Share row{.name = request.name};
+void apply_share_settings(map::Share& row, const SpShareCreate& request, Fields& faults) {
   if (const auto network = map::Network::parse(request.address); network && network->prefix != 0)
     row.ip = network->ip(), row.prefix = network->prefix;
   else if (faults.object()["address"].text() != nullptr)
     faults.fault("address: write 10.0.0.50, 10.0.0.50/24 or fd00::50/64");
   set_share_clients(row, request.clients, faults);
-  SP_CHECK(faults.finish());
   set_share_switches(row, request.switches);
   if (!request.file_system.empty())
     row.options[map::share_option::file_system] = request.file_system;
+  if (request.own_handles) row.options[map::share_option::own_handles] = "yes";
+}
+
+// `erase`, `trustContent` and `force` say how a share begins, and are no settings.
+Reply existing_share(Context& context, SpShareCreate request, Fields& faults) {
+  const auto found = share_named(context.map(), request.name);
+  if (!found.ok()) return nothing_exists;
+  map::Share asked = **found;
+  apply_share_settings(asked, request, faults);
+  SP_CHECK(faults.finish());
+  SP_TRY(asked.volume, export_key_named(context, request.volume));
+  Differences differences;
+  differences.add_rows(**found, asked, [&context](Json& json, const map::Share& row) {
+    put_share_settings(json.begin_object(), context.map(), row);
+    json.end_object();
+  });
+  return differences.verdict(fmt::format("share '{}'", asked.name), context.ok());
+}
+
+Reply share_create(Context& context, SpShareCreate request, Fields& faults) {
+  map::Share row{.name = request.name};
+  apply_share_settings(row, request, faults);
+  SP_CHECK(faults.finish());
   if (request.erase) row.options[map::share_option::erase] = "yes";
   SP_TRY(const map::Volume* const volume, context.volume(request.volume));
   const bool needs_trust = context.map().cluster.node_keys_required || !volume->tenant.empty();
   if (needs_trust && !request.trust_content && !request.erase)
     row.options[map::share_option::only_empty] = "yes";
-  if (request.own_handles) row.options[map::share_option::own_handles] = "yes";
   const uint64_t least = request.file_system == "xfs" ? map::xfs_bytes_min : map::share_bytes_min;
   if (volume->size_bytes < least)
     return Error(Code::invalid, fmt::format("volume '{}' is too small for its file system; make it "
@@ -200,7 +228,7 @@ CallRows share_calls() {
       {{"GET", "SpShareDescribe/{share}", "Describe one share.", needs(Role::viewer)},
        share_describe},
       {{"POST", "SpShareDelete/{share}", "Delete a share.", needs(Role::operator_)}, share_delete},
-      share_create,
+      Call(share_create).or_existing(existing_share),
       share_update,
       share_move};
 }

@@ -10,6 +10,7 @@
 #include "cluster/map/replica_rules.h"
 #include "cluster/map/tenant_rules.h"
 #include "cluster/map/volume_guards.h"
+#include "mgmt/calls/existing.h"
 #include "mgmt/calls/trash.h"
 #include "mgmt/jobs/expiry.h"
 #include "mgmt/planning/policy.h"
@@ -56,6 +57,63 @@ int64_t permitted_date(Context& context, int64_t delete_at_s) {
   return std::max(delete_at_s, (context.time_ms() + context.keep_deleted().count()) / 1000);
 }
 
+std::string snapshot_answer(const map::Map& map, VolumeId id) {
+  const std::string& name = map.volumes.at(id).name;
+  return encode(SnapshotTaken{{map.index}, is_made_name(name) ? name : "", global_id(map, id), id});
+}
+
+std::string group_answer(const map::Map& map, const std::vector<VolumeId>& ids) {
+  GroupSnapshotTaken answer{{map.index}};
+  for (const VolumeId id : ids) {
+    const VolumeId of = map.lineages.at(id).source;
+    const std::string volume =
+        map.volumes.contains(of) ? shown_name(map, map.volumes.at(of)) : "~" + global_id(map, of);
+    answer.snapshots.push_back(
+        {map.volumes.at(id).name, global_id(map, id), volume, global_id(map, of)});
+  }
+  return encode(std::move(answer));
+}
+
+// The time of "deleteAfter" counts from the snapshot, and was rounded up to a second.
+void compare_expiry(const map::Volume& row, int64_t delete_at_s, const SnapshotExpiry& wanted,
+                    Differences& differences) {
+  const bool is_bound = delete_at_s == map::with_last_child;
+  differences.add("bind", fmt::to_string(is_bound), fmt::to_string(wanted.bind.value_or(is_bound)));
+  if (wanted.date_s)
+    differences.add("targetDeleteDate", std::to_string(delete_at_s),
+                    std::to_string(*wanted.date_s));
+  const int64_t after_s = delete_at_s > 0 ? delete_at_s - row.created_ms / 1000 : delete_at_s;
+  if (wanted.after_s && after_s != *wanted.after_s + 1)
+    differences.add("deleteAfter", std::to_string(after_s), std::to_string(*wanted.after_s));
+}
+
+// The snapshot that has the name of the item, or 0.
+Result<VolumeId> compare_snapshot(Context& context, const map::OpenCut::Item& item,
+                                  const SnapshotExpiry& expiry, Differences& differences) {
+  if (item.name.empty()) return VolumeId{0};
+  const auto found = context.snapshot(item.name);
+  if (!found.ok() && found.error().code() == Code::transient) return found.error();
+  if (!found.ok()) return VolumeId{0};
+  const map::Volume& row = **found;
+  const map::Lineage& lineage = context.map().lineages.at(row.id);
+  if (lineage.source != item.volume)
+    differences.add_sentence(fmt::format("'{}' is of another volume", row.name));
+  for (const auto& [key, value] : item.tags)
+    differences.add("tags." + key, tag_of(row, key), value);
+  compare_expiry(row, lineage.delete_at_s, expiry, differences);
+  return row.id;
+}
+
+Reply existing_snapshot(Context& context, VolumeSnapshot request) {
+  SP_TRY(const map::Volume* const volume, context.volume(request.volume));
+  Differences differences;
+  SP_TRY(const VolumeId id, compare_snapshot(context, {volume->id, request.name, request.tags},
+                                             request.expiry, differences));
+  if (id == 0) return nothing_exists;
+  return differences.verdict(fmt::format("snapshot '{}'", request.name),
+                             snapshot_answer(context.map(), id));
+}
+
 Reply volume_snapshot(Context& context, VolumeSnapshot request, Fields& faults) {
   SP_AWAIT_DONE(context.take_turn());
   SP_CO_TRY(const map::Volume* const volume, context.volume(request.volume));
@@ -64,10 +122,7 @@ Reply volume_snapshot(Context& context, VolumeSnapshot request, Fields& faults) 
   map::OpenCut open{.created_ms = context.time_ms()};
   add_to_cut(context, open, {volume->id, request.name, request.tags, delete_at_s});
   SP_AWAIT(const auto ids, take_snapshots(context, open));
-  const map::Map& map = context.map();
-  const std::string& name = map.volumes.at(ids[0]).name;
-  co_return encode(
-      SnapshotTaken{{map.index}, is_made_name(name) ? name : "", global_id(map, ids[0]), ids[0]});
+  co_return snapshot_answer(context.map(), ids[0]);
 }
 
 Result<map::OpenCut::Item> read_group_item(Context& context, const Value& element) {
@@ -78,6 +133,26 @@ Result<map::OpenCut::Item> read_group_item(Context& context, const Value& elemen
   SP_CHECK(faults.finish());
   SP_CHECK(volume);
   return map::OpenCut::Item{(*volume)->id, name.value_or(""), item.tags};
+}
+
+// Snapshots that were taken one by one are not of one moment.
+Reply existing_group_snapshot(Context& context, VolumesGroupSnapshot request) {
+  const map::Map& map = context.map();
+  Differences differences;
+  std::vector<VolumeId> ids;
+  for (const Value& element : request.volumes.received.elements()) {
+    auto item = read_group_item(context, element);
+    if (!item.ok()) return nothing_exists;
+    item->tags.insert(request.tags.begin(), request.tags.end());
+    SP_TRY(const VolumeId id, compare_snapshot(context, *item, request.expiry, differences));
+    if (id == 0) return nothing_exists;
+    ids.push_back(id);
+    if (map.volumes.at(id).created_ms != map.volumes.at(ids.front()).created_ms)
+      differences.add_sentence(fmt::format("'{}' is of another moment", item->name));
+  }
+  if (ids.empty()) return nothing_exists;
+  return differences.verdict(fmt::format("snapshot '{}'", map.volumes.at(ids.front()).name),
+                             group_answer(map, ids));
 }
 
 Reply volumes_group_snapshot(Context& context, VolumesGroupSnapshot request, Fields& faults) {
@@ -100,16 +175,7 @@ Reply volumes_group_snapshot(Context& context, VolumesGroupSnapshot request, Fie
   }
   SP_AWAIT(const auto ids, take_snapshots(context, open));
 
-  const map::Map& map = context.map();
-  GroupSnapshotTaken answer{{map.index}};
-  for (const VolumeId id : ids) {
-    const VolumeId of = map.lineages.at(id).source;
-    const std::string volume =
-        map.volumes.contains(of) ? shown_name(map, map.volumes.at(of)) : "~" + global_id(map, of);
-    answer.snapshots.push_back(
-        {map.volumes.at(id).name, global_id(map, id), volume, global_id(map, of)});
-  }
-  co_return encode(std::move(answer));
+  co_return group_answer(context.map(), ids);
 }
 
 // Nothing: the date stays.
@@ -341,7 +407,9 @@ Reply volume_revert(Context& context, VolumeRevert request, Fields& faults) {
 }  // namespace
 
 CallRows snapshot_calls() {
-  return {volume_snapshot, volumes_group_snapshot, volume_freeze, snapshot_update, volume_revert};
+  return {Call(volume_snapshot).or_existing(existing_snapshot),
+          Call(volumes_group_snapshot).or_existing(existing_group_snapshot), volume_freeze,
+          snapshot_update, volume_revert};
 }
 
 }  // namespace sp::mgmt

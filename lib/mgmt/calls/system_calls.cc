@@ -3,6 +3,7 @@
 
 #include "api/calls/system.h"
 #include "mgmt/calls/arguments.h"
+#include "mgmt/calls/existing.h"
 #include "mgmt/planning/forms.h"
 #include "mgmt/status/parts.h"
 #include "mgmt/system/keeper.h"
@@ -21,12 +22,12 @@ constexpr int list_tries_max = 20;
 using NextList = std::function<Result<map::MemberList>()>;
 
 // The keeper changes the list too. So `next` runs again if the list has changed meanwhile.
-Task<Status> change_members(Context& context, bool is_dry_run, NextList next) {
+Task<Status> change_members(Context& context, NextList next) {
   for (int tries = 1;; ++tries) {
     const auto list = next();
     if (!list.ok()) co_return member_error(list.error());
     const map::MemberList& before = context.map().system_members;
-    if (*list == before || is_dry_run) co_return {};
+    if (*list == before) co_return {};
     SP_AWAIT(const auto proposed, context.try_propose(map::change_between(before, *list)));
     if (!proposed.refusal) co_return {};
     if (proposed.refusal->code() != Code::stale || tries == list_tries_max)
@@ -101,19 +102,35 @@ Result<map::MemberList> list_with(Context& context, const map::MemberCard& card)
   return next;
 }
 
-Reply system_add(Context& context, SpSystemAdd request) {
-  SP_CO_TRY(map::MemberCard card, read_card(request.card));
-  card.name = request.name.value_or(card.name);
-  SP_AWAIT_CHECK(
-      change_members(context, request.dry_run, [&] { return list_with(context, card); }));
+std::string member_added(const Context& context, const map::MemberCard& card) {
   const map::MemberList& list = context.map().system_members;
   const auto row = list.find(card.id);
   const bool is_listed = row != list.end() && row->second.is_listed();
   Json json;
   json.begin_object().put_boolean("ok", true);
   json.put("name", is_listed ? row->second.name : card.name);
-  if (!request.dry_run) json.key("invitation").raw(list_json(list));
-  co_return json.end_object().take();
+  if (!context.is_dry_run()) json.key("invitation").raw(list_json(list));
+  return json.end_object().take();
+}
+
+Reply system_add(Context& context, SpSystemAdd request) {
+  SP_CO_TRY(map::MemberCard card, read_card(request.card));
+  card.name = request.name.value_or(card.name);
+  SP_AWAIT_CHECK(change_members(context, [&] { return list_with(context, card); }));
+  co_return member_added(context, card);
+}
+
+// The card is from before the cluster joined. Other repetitions succeed by themselves.
+Reply existing_member(Context& context, SpSystemAdd request) {
+  SP_TRY(const map::MemberCard card, read_card(request.card));
+  const map::MemberList& list = context.map().system_members;
+  if (card.membership != 0 || card.id == context.map().cluster.id ||
+      is_silent(context.core(), card.id) || !map::with_restored(list, card))
+    return nothing_exists;
+  const std::string& name = list.at(card.id).name;
+  Differences differences;
+  differences.add("its name", name, request.name.value_or(name));
+  return differences.verdict(fmt::format("member '{}'", name), member_added(context, card));
 }
 
 Reply system_join(Context& context, SpSystemJoin request) {
@@ -123,10 +140,10 @@ Reply system_join(Context& context, SpSystemJoin request) {
     SP_TRY(const map::MemberCard own, usable_card(context));
     return map::joined(context.map().system_members, own, invitation);
   };
-  SP_AWAIT_CHECK(change_members(context, request.dry_run, next));
+  SP_AWAIT_CHECK(change_members(context, next));
   const ClusterId self = context.map().cluster.id;
   const std::string& name = invitation.at(self).name;
-  if (request.dry_run) co_return members_changed(context, name, false);
+  if (context.is_dry_run()) co_return members_changed(context, name, false);
   const auto state = [&] { return context.map().system_members.at(self).state; };
   SP_AWAIT(const bool is_over,
            context.wait([&] { return state() != map::MemberState::joining; }, spread_within));
@@ -183,8 +200,8 @@ Reply end_member(Context& context, SpSystemForget request, bool is_lost, TiesOfP
     SP_CHECK(check_end(context, now.at(id), is_lost, request.force, ties));
     return map::marked(now, self, id, is_lost);
   };
-  SP_AWAIT_CHECK(change_members(context, request.dry_run, next));
-  const bool can_end = !request.dry_run && check_all_answer(context).ok();
+  SP_AWAIT_CHECK(change_members(context, next));
+  const bool can_end = !context.is_dry_run() && check_all_answer(context).ok();
   SP_AWAIT(const bool is_recorded,
            context.wait(is_over, can_end ? spread_within : io::Duration::zero()));
   co_return members_changed(context, name, is_recorded);
@@ -193,8 +210,7 @@ Reply end_member(Context& context, SpSystemForget request, bool is_lost, TiesOfP
 Reply system_leave(Context& context, SpSystemLeave request, Fields& faults) {
   SP_AWAIT(const TiesOfPeers ties, ask_all_peers(context, TiesStep()));
   SP_CO_CHECK(faults.finish());
-  SP_AWAIT_RETURN(
-      end_member(context, {.member = request.member, .dry_run = request.dry_run}, false, ties));
+  SP_AWAIT_RETURN(end_member(context, {.member = request.member}, false, ties));
 }
 
 Reply system_forget(Context& context, SpSystemForget request) {
@@ -246,7 +262,7 @@ CallRows system_calls() {
         "Return the public facts that a system needs in order to add this cluster.",
         needs(Role::viewer)},
        system_card},
-      system_add,
+      Call(system_add).or_existing(existing_member),
       system_join,
       system_leave,
       system_forget,

@@ -1,11 +1,16 @@
 // Calls that change target groups, their portals, and the hosts that may come there.
 #include <fmt/format.h>
 
+#include <set>
+
 #include "api/calls/targets.h"
 #include "cluster/map/network.h"
 #include "cluster/map/target_rules.h"
 #include "mgmt/calls/arguments.h"
+#include "mgmt/calls/existing.h"
 #include "mgmt/calls/target_steps.h"
+#include "mgmt/planning/sealing.h"
+#include "mgmt/planning/target_views.h"
 #include "mgmt/requests/context.h"
 
 namespace sp::mgmt {
@@ -57,10 +62,95 @@ Decision decide_host(const map::Map& map, map::PutTargetHost put) {
   return decided(put);
 }
 
+// A secret that is sealed again would count as a change.
+map::PutTargetHost without_known_secrets(Context& context, map::PutTargetHost put) {
+  const map::TargetHost* const known = find_host(context.map(), put.name);
+  const auto drop_if_known = [&](std::optional<std::string>& secret, auto which) {
+    if (known != nullptr && secret &&
+        has_secret(context.map(), context.core().options.access.node_keys.get(), known->name,
+                   *secret, which))
+      secret.reset();
+  };
+  drop_if_known(put.secret, &map::HostSecret::secret);
+  drop_if_known(put.target_secret, &map::HostSecret::target_secret);
+  return put;
+}
+
 Reply put_host(Context& context, map::PutTargetHost put, bool create) {
   put.create = create;
-  return commit_target_step(context,
-                            {[put](Context& turn) { return decide_host(turn.map(), put); }});
+  const auto decide = [put](Context& turn) {
+    return decide_host(turn.map(), put.create ? put : without_known_secrets(turn, put));
+  };
+  return commit_target_step(context, {decide});
+}
+
+Reply existing_target_host(Context& context, SpTargetHostAdd request) {
+  const map::TargetHost* const host = find_host(context.map(), request.host.name);
+  if (host == nullptr) return nothing_exists;
+  const map::PutTargetHost asked = without_known_secrets(context, request.host);
+  std::set<std::string> networks;
+  for (const std::string& text : asked.add_networks) {
+    const auto network = map::Network::parse(text);
+    networks.insert(network ? network->text() : text);
+  }
+  Differences differences;
+  differences.add_if_given("networks", host->networks, fmt::to_string(fmt::join(networks, " ")));
+  differences.add("user", host->user, asked.user.value_or(host->user));
+  differences.add("targetUser", host->target_user, asked.target_user.value_or(host->target_user));
+  if (asked.secret) differences.add_sentence("its secret is another one");
+  if (asked.target_secret) differences.add_sentence("the secret of the target is another one");
+  return differences.verdict(fmt::format("host '{}'", host->name), context.ok());
+}
+
+// Null if the group does not exist, or no portal has the address.
+const map::Portal* portal_at(const map::Map& map, const std::string& group,
+                             const PortalWords& words) {
+  const auto row = map.target_groups.find(group);
+  if (row == map.target_groups.end()) return nullptr;
+  const uint16_t port = words.port != 0 ? words.port : default_port(row->second.protocol);
+  const auto found = map.portals.find(map::address_text(words.ip, port));
+  return found == map.portals.end() ? nullptr : &found->second;
+}
+
+void compare_portal(const map::Portal& portal, const std::string& group, const PortalWords& words,
+                    Differences& differences) {
+  differences.add("the group of " + portal.address, portal.group, group);
+  if (words.prefix != 0)
+    differences.add("the prefix of " + portal.address, std::to_string(portal.prefix),
+                    std::to_string(words.prefix));
+}
+
+// The group may have got further portals since.
+Reply existing_target_group(Context& context, SpTargetGroupAdd request) {
+  const auto found = context.map().target_groups.find(request.name);
+  if (found == context.map().target_groups.end()) return nothing_exists;
+  Differences differences;
+  differences.add("protocol", map::name_of(found->second.protocol), request.protocol);
+  for (const std::string& address : request.addresses) {
+    SP_TRY(const PortalWords words, parse_portal(address));
+    const map::Portal* const portal = portal_at(context.map(), request.name, words);
+    if (portal == nullptr || portal->home != 0)
+      differences.add_sentence(fmt::format("{} is no address of the whole group", address));
+    else
+      compare_portal(*portal, request.name, words, differences);
+  }
+  return differences.verdict(fmt::format("target group '{}'", request.name), context.ok());
+}
+
+Reply existing_portal(Context& context, SpTargetPortalAdd request) {
+  SP_TRY(const PortalWords words, parse_portal(request.address));
+  const map::Portal* const portal = portal_at(context.map(), request.group, words);
+  if (portal == nullptr) return nothing_exists;
+  Differences differences;
+  compare_portal(*portal, request.group, words, differences);
+  if (const TargetPlace home = request.home; home.node != 0) {
+    const map::Protocol protocol = context.map().target_groups.at(request.group).protocol;
+    const uint8_t instance = std::max<uint8_t>(home.instance, 1);
+    differences.add("home", service_words(portal->home),
+                    service_words(map::target_client(protocol, home.node, instance)));
+  }
+  if (request.fixed && !portal->fixed) differences.add("fixed", "false", "true");
+  return differences.verdict("portal " + portal->address, context.ok());
 }
 
 Reply target_base_name_set(Context& context, SpTargetBaseName request) {
@@ -115,10 +205,10 @@ CallRows target_portal_calls() {
   return {{{"POST", "SpTargetGroupDelete/{group}", "Delete a target group and its portals.",
             needs(Role::operator_)},
            target_group_delete},
-          target_group_add,
-          target_portal_add,
+          Call(target_group_add).or_existing(existing_target_group),
+          Call(target_portal_add).or_existing(existing_portal),
           target_portal_delete,
-          target_host_add,
+          Call(target_host_add).or_existing(existing_target_host),
           target_host_update,
           target_host_delete,
           target_base_name_set};

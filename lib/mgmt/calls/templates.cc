@@ -10,6 +10,7 @@
 #include "cluster/map/first_sets.h"
 #include "cluster/map/rooms.h"
 #include "mgmt/calls/arguments.h"
+#include "mgmt/calls/erasure.h"
 #include "mgmt/planning/erasure.h"
 #include "mgmt/planning/room.h"
 #include "mgmt/planning/scope.h"
@@ -60,6 +61,7 @@ void apply_template_settings(const TemplateSettings& settings, const map::Map& m
   }
   row.size_bytes = settings.size_bytes.value_or(row.size_bytes);
   row.limits = settings.limits.on(row.limits);
+  if (settings.erasure) check_has_scheme(map, row, *settings.erasure, faults);
 }
 
 // Bytes of all disks of a placement group, as their servers report them.
@@ -172,7 +174,7 @@ Status check_copies(const map::Map& map, const map::Template& before, map::Templ
   if (const std::string why = map::why_not_copies(map, before, after.copies); !why.empty())
     return refusal(why);
   if (after.copies < before.copies) {
-    if (request.drop_copies || request.dry_run) return {};
+    if (request.drop_copies) return {};
     return refusal(
         "that deletes copies, and a damaged block may then have no intact one. Run "
         "'sp-scrub start --wait', then confirm with --yes (API: dropCopies)");
@@ -235,6 +237,13 @@ Reply template_describe(Context& context) {
   return json.take();
 }
 
+// After a wait, so the template may be gone.
+Reply code_template(Context& context, const std::string& name, const ErasureSettings& wanted,
+                    bool force) {
+  SP_TRY(const map::Template* const row, template_named(context, name));
+  return set_erasure(context, row->group, wanted, force);
+}
+
 Reply template_create(Context& context, VolumeTemplateCreate request, Fields& faults) {
   SP_AWAIT_DONE(context.take_turn());
   map::PutTemplate put;
@@ -242,7 +251,38 @@ Reply template_create(Context& context, VolumeTemplateCreate request, Fields& fa
   put.set_count = request.disk_sets;
   apply_template_settings(request.settings, context.map(), put.row, faults);
   SP_CO_CHECK(faults.finish());
-  SP_AWAIT_RETURN(context.commit_and_confirm(put));
+  SP_AWAIT_CHECK(context.commit_and_confirm(put));
+  if (!request.settings.erasure) co_return context.ok();
+  SP_AWAIT_VALUE(auto coded,
+                 code_template(context, request.name, *request.settings.erasure, false));
+  if (coded.ok()) co_return coded;
+  const Code code = coded.error().code();
+  if (code == Code::refused || code == Code::invalid) {
+    SP_AWAIT(const auto undone, context.try_propose(map::DeleteTemplate{request.name}));
+    if (!undone.refusal)
+      co_return Error(coded.error()).with(fmt::format("template {} is not created", request.name));
+  }
+  co_return context.explain(
+      Error(coded.error()).with(fmt::format("template {} created, but its scheme", request.name)));
+}
+
+Reply existing_template(Context& context, VolumeTemplateCreate request, Fields& faults) {
+  const map::Map& map = context.map();
+  const auto found = map.templates.find(request.name);
+  if (found == map.templates.end()) return nothing_exists;
+  map::Template asked = found->second;
+  apply_template_settings(request.settings, map, asked, faults);
+  SP_CHECK(faults.finish());
+  Differences differences;
+  differences.add_rows(found->second, asked, [&map](Json& json, const map::Template& row) {
+    put_template(json, map, row);
+  });
+  if (request.settings.erasure)
+    compare_erasure(map, asked.group, *request.settings.erasure, differences);
+  const map::AllocationGroup& group = map.groups.at(asked.group);
+  if (request.disk_sets != 0 && request.disk_sets != group.sets_wanted)
+    differences.add("diskSets", std::to_string(group.set_count), std::to_string(request.disk_sets));
+  return differences.verdict(fmt::format("template '{}'", asked.name), context.ok());
 }
 
 Reply template_update(Context& context, VolumeTemplateUpdate request, Fields& faults) {
@@ -262,13 +302,22 @@ Reply template_update(Context& context, VolumeTemplateUpdate request, Fields& fa
   if (!is_placed_alike(before, after))
     SP_AWAIT_CHECK(check_space(context, check_of_placing(before.name, after, request.force)));
   note_copies(context, before, after);
-  if (request.dry_run) co_return context.ok();
   // A service that was replaced may still get its change agreed, after one that its successor
   // made: what that one set must not be put back.
   const map::ChangeTemplate change{before, after};
-  if (!limit_volumes) SP_AWAIT_RETURN(context.commit_and_confirm(change));
-  SP_AWAIT_CHECK(context.propose(change));
-  SP_AWAIT_RETURN(context.commit_and_confirm(map::LimitVolumes{after.name}));
+  if (limit_volumes) {
+    SP_AWAIT_CHECK(context.propose(change));
+    SP_AWAIT_CHECK(context.commit_and_confirm(map::LimitVolumes{after.name}));
+  } else {
+    SP_AWAIT_CHECK(context.commit_and_confirm(change));
+  }
+  if (!request.settings.erasure) co_return context.ok();
+  SP_AWAIT_VALUE(auto coded,
+                 code_template(context, after.name, *request.settings.erasure, request.force));
+  if (coded.ok()) co_return coded;
+  co_return context.explain(
+      Error(coded.error())
+          .with(fmt::format("template {} updated, but not its erasure coding", before.name)));
 }
 
 Reply template_delete(Context& context) {
@@ -286,7 +335,7 @@ CallRows template_calls() {
       {{"GET", "VolumeTemplateDescribe/{template}", "Describe one template.",
         needs(Role::viewer, Scope::tenants)},
        template_describe},
-      template_create,
+      Call(template_create).or_existing(existing_template),
       template_update,
       {{"POST", "VolumeTemplateDelete/{template}", "Delete a template.", needs(Role::operator_)},
        template_delete}};

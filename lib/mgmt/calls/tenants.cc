@@ -8,6 +8,7 @@
 
 #include "api/calls/tenants.h"
 #include "cluster/map/owner.h"
+#include "mgmt/calls/existing.h"
 #include "mgmt/calls/machine_checks.h"
 #include "mgmt/calls/owners.h"
 #include "mgmt/calls/target_steps.h"
@@ -129,10 +130,9 @@ std::vector<VolumeId> read_images(Context& context, const Schema::Texts& names, 
   return {images.begin(), images.end()};
 }
 
-Reply commit_tenant(Context& context, map::PutTenant put, const TenantSettings& wanted,
-                    Fields& faults) {
+void apply_tenant_settings(Context& context, map::Tenant& row, const TenantSettings& wanted,
+                           Fields& faults) {
   const map::Map& map = context.map();
-  map::Tenant& row = put.row;
   row.prefix = wanted.prefix.value_or(row.prefix).substr(0, limits::name_bytes_max);
   set_quota(row.bytes_max, wanted.max_bytes);
   set_quota(row.volumes_max, wanted.max_volumes);
@@ -153,8 +153,14 @@ Reply commit_tenant(Context& context, map::PutTenant put, const TenantSettings& 
       if (!map.nodes.contains(node) && !map.client_hosts.contains(node))
         faults.missing(fmt::format("node {} does not exist", node));
   }
+}
+
+Reply commit_tenant(Context& context, map::PutTenant put, const TenantSettings& wanted,
+                    Fields& faults) {
+  map::Tenant& row = put.row;
+  apply_tenant_settings(context, row, wanted, faults);
   SP_CHECK(faults.finish());
-  const map::TenantUsage usage = map::usage_of_tenant(map, row.name);
+  const map::TenantUsage usage = map::usage_of_tenant(context.map(), row.name);
   if (usage.bytes > row.bytes_max || usage.volumes > row.volumes_max ||
       usage.snapshots > row.snapshots_max)
     context.note("the tenant is above its quota: it keeps what it has, and cannot grow");
@@ -167,6 +173,19 @@ Reply tenant_create(Context& context, SpTenantCreate request, Fields& faults) {
     SP_AWAIT(row.generation, choose_generation(context, row.name));
   }
   SP_AWAIT_RETURN(commit_tenant(context, map::PutTenant{row, true}, request.settings, faults));
+}
+
+Reply existing_tenant(Context& context, SpTenantCreate request, Fields& faults) {
+  const auto found = context.map().tenants.find(request.name);
+  if (found == context.map().tenants.end()) return nothing_exists;
+  map::Tenant asked = found->second;
+  apply_tenant_settings(context, asked, request.settings, faults);
+  SP_CHECK(faults.finish());
+  Differences differences;
+  differences.add_rows(found->second, asked, [&context](Json& json, const map::Tenant& row) {
+    put_tenant(json, context, row, {});
+  });
+  return differences.verdict(fmt::format("tenant '{}'", asked.name), context.ok());
 }
 
 Status check_tenant_exists(const map::Map& map, const std::string& name) {
@@ -218,7 +237,7 @@ CallRows tenant_calls() {
   return {{{"GET", "SpTenantsList", "List the tenants with their quotas and usage.",
             needs(Role::viewer, Scope::tenants)},
            tenants_list},
-          tenant_create,
+          Call(tenant_create).or_existing(existing_tenant),
           tenant_update,
           tenant_delete,
           volume_set_tenant};

@@ -6,6 +6,7 @@
 #include "api/calls/tenants.h"
 #include "cluster/map/network.h"
 #include "cluster/map/token_computer.h"
+#include "mgmt/calls/existing.h"
 #include "mgmt/calls/target_steps.h"
 #include "mgmt/calls/tenants.h"
 #include "mgmt/planning/admission.h"
@@ -150,7 +151,8 @@ Result<map::UpdateToken> read_token_settings(Context& context, const TokenSettin
 Reply commit_token(Context& context, map::Command command, std::string name,
                    std::string secret = "") {
   SP_AWAIT(const uint64_t index, context.propose(std::move(command)));
-  SP_AWAIT_DONE(io::best_effort(context.core().confirm(index, nodes_know_within)));
+  if (!context.is_dry_run())
+    SP_AWAIT_DONE(io::best_effort(context.core().confirm(index, nodes_know_within)));
   co_return encode(TokenChanged{name, secret});
 }
 
@@ -169,6 +171,32 @@ Reply token_create(Context& context, SpTokenCreate request, Fields& faults) {
   const std::string secret = draw_token(row.id, context.host().random);
   row.digest = digest_of_token(secret);
   SP_AWAIT_RETURN(commit_token(context, map::CreateToken{row}, row.name, secret));
+}
+
+// The time of "expiresIn" counts from the creation. The secret cannot be told again.
+Reply compare_token(Context& context, SpTokenCreate request, Fields& faults) {
+  SP_AWAIT(const auto elsewhere, token_volumes_elsewhere(context, request.settings));
+  const map::Token* const row = map::token_named(context.map(), request.name);
+  if (row == nullptr || row->revoked_ms != 0) co_return nothing_exists;
+  SP_CO_TRY(map::UpdateToken update, read_token_settings(context, request.settings, faults));
+  update.volumes_elsewhere = elsewhere;
+  if (const uint64_t seconds = request.settings.expires_in_s.value_or(0); seconds != 0) {
+    update.expires_ms = row->created_ms + static_cast<int64_t>(seconds) * 1000;
+    if (std::abs(*update.expires_ms - row->expires_ms) < 1000) update.expires_ms.reset();
+  }
+  map::Token asked = *row;
+  map::update_token(asked, update);
+  asked.role = request.role;
+  asked.tenant = request.tenant.value_or(row->tenant);
+  if (request.node != 0) asked.node = request.node;
+  if (request.computer != 0) asked.computer = request.computer;
+  Differences differences;
+  differences.add("state", token_state(*row, context.time_ms()), "valid");
+  differences.add_rows(*row, asked, [&context](Json& json, const map::Token& one) {
+    put_token(json, context, one, {});
+  });
+  SP_AWAIT_RETURN(
+      differences.verdict(fmt::format("token '{}'", row->name), encode(TokenChanged{row->name})));
 }
 
 Result<const map::Token*> existing_token(const map::Map& map, const std::string& name) {
@@ -260,7 +288,7 @@ CallRows token_calls() {
            who_am_i},
           {{"GET", "SpTokensList", "List the tokens, without their secrets.", needs(Role::admin)},
            tokens_list},
-          token_create,
+          Call(token_create).or_existing(compare_token),
           token_update,
           token_rotate,
           token_revoke};

@@ -10,11 +10,13 @@
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/remote_export_rules.h"
+#include "mgmt/calls/existing.h"
 #include "mgmt/calls/machine_checks.h"
 #include "mgmt/planning/policy.h"
 #include "mgmt/planning/scope.h"
 #include "mgmt/planning/settings.h"
 #include "mgmt/planning/target_views.h"
+#include "mgmt/planning/views.h"
 #include "mgmt/requests/context.h"
 #include "mgmt/requests/in_use.h"
 #include "mgmt/requests/moving.h"
@@ -234,6 +236,54 @@ Reply volume_create(Context& context, VolumeCreate request, Fields& faults) {
   SP_AWAIT_RETURN(create_clone(context, std::move(request), faults));
 }
 
+// A volume that was copied by a move or a rebase does not record its snapshot. It only cannot be
+// older than that. The snapshot that "baseOn" takes is deleted after some minutes.
+Status compare_origin(Context& context, const VolumeCreate& request, const map::Volume& row,
+                      Differences& differences) {
+  if (request.parent.empty() && request.base_on.empty()) return {};
+  const map::Map& map = context.map();
+  SP_TRY(const map::Volume* const wanted, request.parent.empty()
+                                              ? context.volume(request.base_on)
+                                              : context.snapshot(request.parent));
+  const auto source_in_map = [&map](VolumeId id) {
+    return map.lineages.contains(id) ? map.lineages.at(id).source : 0;
+  };
+  const VolumeId snapshot = source_in_map(row.id);
+  const VolumeId origin = request.parent.empty() ? source_in_map(snapshot) : snapshot;
+  if (origin == wanted->id) return {};
+  if (origin == 0 && row.root != row.id && row.created_ms >= wanted->created_ms)
+    context.note("the cluster does not record any more from what the volume was cloned");
+  else
+    differences.add_sentence(fmt::format("it is no clone of '{}'", shown_name(map, *wanted)));
+  return {};
+}
+
+// A clone may still be on its way to its template.
+Reply existing_volume(Context& context, VolumeCreate request, Fields& faults) {
+  const map::Map& map = context.map();
+  const auto found = context.volume(request.name);
+  if (request.name.empty() || !found.ok()) return nothing_exists;
+  const map::Volume& row = **found;
+  const std::string& home = destination_of(map, row);
+  Differences differences;
+  differences.add("template", home,
+                  wanted_template(faults, map, request.placement, calling_tenant(context), home));
+  SP_CHECK(faults.finish());
+  SP_CHECK(compare_origin(context, request, row, differences));
+  differences.add("tenant", row.tenant, request.tenant.value_or(row.tenant));
+  for (const auto& [key, value] : request.tags)
+    differences.add("tags." + key, tag_of(row, key), value);
+  map::Volume asked = row;
+  asked.size_bytes = request.size.value_or(row.size_bytes);
+  asked.limits = request.limits.on(row.limits);
+  differences.add_rows(row, asked, [](Json& json, const map::Volume& one) {
+    put_limits(json.begin_object(), one.limits);
+    json.put_number("size", one.size_bytes).end_object();
+  });
+  return differences.verdict(fmt::format("volume '{}'", row.name),
+                             encode(answer_created(map, row)));
+}
+
 // Another request has deleted or frozen the volume, or has sent it to the same template.
 bool needs_no_move(const map::Map& map, VolumeId id, const std::string& target) {
   return !map.volumes.contains(id) || map::is_in_trash(map, id) || map::is_snapshot(map, id) ||
@@ -345,6 +395,8 @@ Reply volume_update(Context& context, VolumeUpdate request, Fields& faults) {
 
 }  // namespace
 
-CallRows volume_change_calls() { return {volume_create, volume_update}; }
+CallRows volume_change_calls() {
+  return {Call(volume_create).or_existing(existing_volume), volume_update};
+}
 
 }  // namespace sp::mgmt

@@ -23,6 +23,12 @@ Prefixes::Prefixes(std::string_view& path, bool is_of_member) {
   multi_cluster = take("MultiCluster/");
   at_owner = is_of_member && !multi_cluster && take("AtOwner/");
   all_clusters = take("AllClusters/");
+  dry_run = take("DryRun/");
+  exist_ok = take("ExistOk/");
+}
+
+std::string Prefixes::passed_on(std::string_view call) const {
+  return fmt::format("{}{}{}", dry_run ? "DryRun/" : "", exist_ok ? "ExistOk/" : "", call);
 }
 
 Status Prefixes::check_cluster(const map::Map& map) const {

@@ -96,8 +96,8 @@ Status seal_host_secrets(map::PutTargetHost& command, const map::Map& map,
 }
 
 bool has_secret(const map::Map& map, const wire::KeyStore* store, const std::string& host,
-                const std::string& secret) {
-  return !map::is_sealed(secret) && stored_secrets(map, store, host).secret == secret;
+                const std::string& secret, std::string map::HostSecret::*which) {
+  return !map::is_sealed(secret) && stored_secrets(map, store, host).*which == secret;
 }
 
 map::PutSecretKey new_secret_key(const map::Map& map, io::Random& random) {

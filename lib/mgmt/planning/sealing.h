@@ -16,7 +16,8 @@ Status seal_host_secrets(map::PutTargetHost& command, const map::Map& map,
                          const wire::KeyStore* store, io::Random& random);
 // Whether the host has this secret. False if the stored secret cannot be opened.
 bool has_secret(const map::Map& map, const wire::KeyStore* store, const std::string& host,
-                const std::string& secret);
+                const std::string& secret,
+                std::string map::HostSecret::*which = &map::HostSecret::secret);
 
 // A new key for all who need the secrets.
 map::PutSecretKey new_secret_key(const map::Map& map, io::Random& random);

@@ -13,6 +13,7 @@
 #include "mgmt/planning/trash_watch.h"
 #include "mgmt/requests/context.h"
 #include "mgmt/requests/permits.h"
+#include "mgmt/requests/rehearsal.h"
 #include "platform/base/planted.h"
 
 namespace sp::mgmt {
@@ -79,15 +80,32 @@ Context::Context(Core& core, Request request)
 
 Context::~Context() { --core_.in_flight; }
 
+const map::Map& Context::map() const { return rehearsal_ ? rehearsal_->map() : core_.map(); }
+
+io::Host& Context::host() { return rehearsal_ ? rehearsal_->host() : core_.host; }
+
+VolumeNames& Context::volume_names() { return rehearsal_ ? rehearsal_->names() : core_.names; }
+
+Status Context::begin_outside_map() {
+  count_as_change();
+  return rehearsal_ ? rehearsal_->end() : Status();
+}
+
+Result<uint64_t> Context::rehearse(const map::Command& command) {
+  SP_TRY(const bool changes, rehearsal_->apply(command));
+  if (changes) count_as_change();
+  return map().index;
+}
+
 bool Context::sees(VolumeId volume) const { return is_seen_by(map(), caller_, volume); }
 
 Result<const map::Volume*> Context::volume(std::string_view name) {
   if (caller_.is_confined()) return find_seen(*this, find_volume, name);
-  return with_extent(*this, find_volume(map(), core_.names, name));
+  return with_extent(*this, find_volume(map(), volume_names(), name));
 }
 Result<const map::Volume*> Context::snapshot(std::string_view name) {
   if (caller_.is_confined()) return find_seen(*this, find_snapshot, name);
-  auto found = with_extent(*this, find_snapshot(map(), core_.names, name));
+  auto found = with_extent(*this, find_snapshot(map(), volume_names(), name));
   if (found.ok() || !name.starts_with('~') || found.error().code() != Code::not_found) return found;
   // A snapshot has one id at all sites.
   const std::vector<const map::Volume*> copies = copies_of(map(), name.substr(1));
@@ -120,6 +138,16 @@ Task<> Context::take_turn() {
   SP_AWAIT_VALUE(turn_, core_.turn.acquire());
 }
 
+Task<Result<uint64_t>> Context::agree(map::Command command) {
+  if (rehearsal_) co_return rehearse(command);
+  trail_.proposes(*this, command);
+  if (!map().system_members.empty()) add_name_keys(command, new_keys_);
+  const bool changes = tells_change_ && !has_effect_ && would_change(core_, command);
+  SP_AWAIT(const uint64_t index, core_.propose(command));
+  if (changes) count_as_change();
+  co_return index;
+}
+
 // Not all drivers repeat a request. So a command that is refused for a moment, as while a move
 // takes a snapshot of the volume, is proposed again. It keeps the turn meanwhile.
 Task<Result<Context::Proposed>> Context::try_propose(map::Command command) {
@@ -135,9 +163,7 @@ Task<Result<Context::Proposed>> Context::try_propose(map::Command command) {
           seal_host_secrets(*put, map(), core_.options.access.node_keys.get(), host().random);
       if (!sealed.ok()) co_return Proposed{0, sealed.error()};
     }
-    trail_.proposes(*this, attempt);
-    if (!map().system_members.empty()) add_name_keys(attempt, new_keys_);
-    SP_AWAIT_VALUE(const Result<uint64_t> index, core_.propose(attempt));
+    SP_AWAIT_VALUE(const Result<uint64_t> index, agree(std::move(attempt)));
     if (index.ok()) {
       has_changed_ = true;
       if (const std::string gone = trash.gone(map()); !gone.empty()) {
@@ -147,7 +173,7 @@ Task<Result<Context::Proposed>> Context::try_propose(map::Command command) {
       co_return Proposed{*index};
     }
     // A doubt lasts while another member is silent, and all other changes would wait for the turn.
-    const bool is_brief = index.error().code() == Code::transient && !careful() &&
+    const bool is_brief = index.error().code() == Code::transient && !careful() && !rehearsal_ &&
                           !(has_turn() && map::concerns_doubt(map(), command)) &&
                           !(is_obsolete && is_obsolete());
     if (!is_brief || core_.now() >= deadline || !core_.active() || !may_wait())
@@ -185,7 +211,7 @@ Error Context::explain(const Error& refusal) const {
 }
 
 Task<Status> Context::confirm(uint64_t index) {
-  if (SP_PLANTED_BUG(api_answers_before_confirmed)) co_return {};
+  if (rehearsal_ || SP_PLANTED_BUG(api_answers_before_confirmed)) co_return {};
   SP_AWAIT_VALUE(const Status status, core_.confirm(index, limits::api_confirm_timeout));
   if (status.ok()) co_return {};
   co_return Error(Code::timed_out,
@@ -228,6 +254,7 @@ Status Context::check_may_wait() const {
 Task<Result<bool>> Context::wait(std::function<bool()> holds, io::Duration timeout) {
   if (holds()) co_return true;
   if (timeout <= io::Duration::zero()) co_return false;
+  if (rehearsal_ && rehearsal_->has_begun()) co_return rehearsal_->end();
   if (!may_wait())
     co_return Error(
         Code::timed_out,
@@ -250,7 +277,36 @@ Call::Call(const CallInfo& info, Handler handler, Visit visit_in)
   (void)visit_(describer, nullptr, nullptr);
 }
 
+Call Call::or_existing(Call compare) && {
+  SP_ASSERT(compare.path == path);
+  compare_ = std::make_shared<const Call>(std::move(compare));
+  return std::move(*this);
+}
+
+bool Call::has_preview() const {
+  return std::ranges::count(members, std::string_view("dryRun"), &MemberInfo::key) != 0;
+}
+
 Reply Call::run(Context& context) const {
+  return compare_ && context.is_exist_ok_ ? run_unless_existing(context) : run_handler(context);
+}
+
+// Another request may create the object between the comparison and the command.
+Reply Call::run_unless_existing(Context& context) const {
+  const auto finds_nothing = [](const Result<ReplyBody>& reply) {
+    return reply.ok() && reply->data == nothing_exists;
+  };
+  SP_AWAIT_VALUE(auto before, compare_->run_handler(context));
+  if (!finds_nothing(before)) co_return before;
+  SP_AWAIT_VALUE(auto created, run_handler(context));
+  if (created.ok() || created.error().code() != Code::exists) co_return created;
+  context.end_turn();
+  SP_AWAIT_VALUE(auto after, compare_->run_handler(context));
+  if (finds_nothing(after)) co_return created;
+  co_return after;
+}
+
+Reply Call::run_handler(Context& context) const {
   context.looked_at_ = context.core_.now();
   if (visit_ == nullptr) return reinterpret_cast<Reply (*)(Context&)>(handler_)(context);
   static const Value no_body;

@@ -23,6 +23,9 @@ struct ReplyBody {
   std::unique_ptr<Response> relayed;
 };
 using Reply = Task<Result<ReplyBody>>;
+inline constexpr char nothing_exists[] = "";  // see Call::or_existing
+
+class Rehearsal;
 
 class Context {
  public:
@@ -30,13 +33,13 @@ class Context {
   ~Context();
 
   Core& core() const { return core_; }
-  const map::Map& map() const { return core_.map(); }
+  const map::Map& map() const;  // in a dry run, with the commands that it has rehearsed
   member::Member& member() { return core_.member; }
-  io::Host& host() { return core_.host; }
+  io::Host& host();
   int64_t time_ms() const { return core_.time_ms(); }
   const ServiceId& self() const { return core_.options.self; }
   std::chrono::milliseconds keep_deleted() const { return core_.options.keep_deleted; }
-  VolumeNames& volume_names() { return core_.names; }
+  VolumeNames& volume_names();
 
   const Request& request() const { return request_; }
   const Caller& caller() const { return caller_; }
@@ -51,7 +54,14 @@ class Context {
 
   // A side effect that the caller should know of: the member "note" of an answer that is an object.
   void note(const std::string& text) { note_ += (note_.empty() ? "" : "; ") + text; }
-  std::string ok() const { return encode(Changed{map().index}); }
+  std::string ok() const { return encode(Changed{core_.map().index}); }
+
+  // A dry run rehearses its commands (rehearsal.h), and succeeds where it would wait for their
+  // effect. Only a handler that acts in another way than through its Context needs these.
+  bool is_dry_run() const { return rehearsal_ != nullptr; }
+  void count_as_change() { has_effect_ = true; }           // for the member "changed" of the answer
+  Status begin_outside_map();                              // count_as_change(); it ends a dry run
+  Result<uint64_t> rehearse(const map::Command& command);  // without a check of the permission
 
   Task<Result<Reports>> reports();
   Task<Usage> count_usage();
@@ -88,7 +98,8 @@ class Context {
   void set_json(Value json) { json_ = std::move(json); }
   void set_caller(Caller caller) { caller_ = std::move(caller); }
   void set_asker(ClusterId member) { caller_.asker = member; }
-  void begin_elsewhere();                            // before other members get the request
+  void begin_elsewhere();  // before other members get the request
+  bool is_exist_ok() const { return is_exist_ok_; }
   bool has_changed() const { return has_changed_; }  // one of its commands was agreed
   std::function<bool()> is_obsolete;  // if it holds, a transient refusal is not waited out
 
@@ -96,6 +107,7 @@ class Context {
   friend class Call;
   friend class Dispatcher;
   bool may_wait() const;
+  Task<Result<uint64_t>> agree(map::Command command);
 
   Core& core_;
   Request request_;
@@ -110,6 +122,10 @@ class Context {
   RequestTrail trail_;
   std::string note_;
   std::vector<map::DirectoryKey> new_keys_;  // of the names that its commands give
+  std::unique_ptr<Rehearsal> rehearsal_;
+  bool is_exist_ok_ = false;
+  bool tells_change_ = false;  // its answer has the member "changed"
+  bool has_effect_ = false;    // the value of that member
   bool has_changed_ = false;
   bool is_elsewhere_ = false;
   bool is_audited_ = false;   // a change that has reached its call (audit.h)
@@ -129,7 +145,13 @@ class Call : public CallInfo {
   Call(Reply (*handler)(Context&, Request, Fields&))  // NOLINT(google-explicit-constructor)
       : Call(Request::call, reinterpret_cast<Handler>(handler), visit<Request, Fields&>) {}
 
+  // For a call that creates something. With the prefix ExistOk/, the handler of `compare` runs
+  // first (calls/existing.h). If it answers `nothing_exists`, the call runs as usual.
+  Call or_existing(Call compare) &&;
+
   Reply run(Context& context) const;
+  // Whether it has the member "dryRun". Only such a call gives its own answer in a dry run.
+  bool has_preview() const;
   std::vector<MemberInfo> members;
 
  private:
@@ -137,6 +159,8 @@ class Call : public CallInfo {
   using Handler = void (*)();
   using Visit = Reply (*)(Schema&, Handler, Context*);
   Call(const CallInfo& info, Handler handler, Visit visit);
+  Reply run_handler(Context& context) const;
+  Reply run_unless_existing(Context& context) const;
 
   template <class Request, class... Faults>
   static Reply visit(Schema& schema, Handler handler, Context* context) {
@@ -150,6 +174,7 @@ class Call : public CallInfo {
 
   Handler handler_;
   Visit visit_ = nullptr;
+  std::shared_ptr<const Call> compare_;
 };
 using CallRows = std::vector<Call>;
 

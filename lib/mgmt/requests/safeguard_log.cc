@@ -60,6 +60,7 @@ Task<> record_safeguard(Core& core, SafeguardEvent event, std::string text) {
 
 Task<> tell_safeguard(Context& context, SafeguardEvent event, std::string text) {
   if (!text.empty()) context.note(text);
+  if (context.is_dry_run()) return Nothing{};
   return record_safeguard(context.core(), event, std::move(text));
 }
 

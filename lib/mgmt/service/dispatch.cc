@@ -12,6 +12,7 @@
 #include "mgmt/requests/audit.h"
 #include "mgmt/requests/gate.h"
 #include "mgmt/requests/permits.h"
+#include "mgmt/requests/rehearsal.h"
 #include "mgmt/service/registry.h"
 #include "mgmt/system/host_tokens.h"
 #include "mgmt/system/keeper.h"
@@ -148,6 +149,7 @@ Task<Response> Dispatcher::run(Core& core, Request request, bool is_own_part) {
   Context& context = dispatcher.context_;
   SP_AWAIT_VALUE(Result<ReplyBody> reply, dispatcher.start());
   context.end_turn();
+  if (context.is_dry_run()) reply = dispatcher.as_dry_run(std::move(reply));
   Response response = dispatcher.respond(std::move(reply));
   response.careful = context.careful();
   // So that the caller finds its new names from other members too. It never fails for that.
@@ -193,21 +195,35 @@ Reply Dispatcher::start() {
   context_.from_anyone_ = call->has(even_without_quorum) && other == nullptr && !is_for_all;
   if (!context_.from_anyone_ && !core_.active()) return not_active();
   if (other == nullptr) SP_CHECK(prefixes.check_cluster(map));
-  context_.is_audited_ = is_change(asked);
-  if (!asked.json.empty()) {
-    SP_TRY(context_.json_, parse_json(asked.json));
-  }
   // Only here, so that a service that is not active still passes on the requests of such a token.
   if (admission.rules == careful_rules) asked.careful = true;
-  if (prefixes.multi_cluster && !asked.careful && !map::directory_members(map).empty())
-    context_.json_ = without_repeated_encoding(std::move(context_.json_));
-  if (is_for_all) return pass_to_all(context_, std::string(path_));
+  SP_CHECK(read_body(*call));
+  if (is_for_all) return pass_to_all(context_, prefixes.passed_on(path_));
   if (other != nullptr)
     return pass_to_member(
         context_, other->id,
-        fmt::format("{}{}", prefixes.multi_cluster ? "MultiCluster/" : "", path_));
+        (prefixes.multi_cluster ? "MultiCluster/" : "") + prefixes.passed_on(path_));
   SP_CHECK(check_call(context_, *call));
   return context_.caller_.home == 0 ? run_call(*call) : run_as_guest(call);
+}
+
+Status Dispatcher::read_body(const Call& call) {
+  const Request& asked = context_.request_;
+  context_.is_audited_ = is_change(asked) && !prefixes_->dry_run;
+  if (!asked.json.empty()) {
+    SP_TRY(context_.json_, parse_json(asked.json));
+  }
+  if (prefixes_->multi_cluster && !asked.careful && !map::directory_members(core_.map()).empty())
+    context_.json_ = without_repeated_encoding(std::move(context_.json_));
+  if (!is_change(asked)) return {};
+  has_preview_ = call.has_preview();
+  if (prefixes_->dry_run || (has_preview_ && context_.json_["dryRun"].boolean_or_false())) {
+    context_.rehearsal_ = std::make_unique<Rehearsal>(core_);
+    context_.is_audited_ = false;
+  }
+  context_.is_exist_ok_ = prefixes_->exist_ok;
+  context_.tells_change_ = asked.careful || context_.is_dry_run() || prefixes_->exist_ok;
+  return {};
 }
 
 // For the token of a host of another member.
@@ -228,7 +244,7 @@ Reply Dispatcher::run_call(const Call& call) {
   // Only its own member can pass on the call of a host's token.
   if (!is_across || is_guest || map::directory_members(core_.map()).empty())
     return call.run(context_);
-  return route_call(context_, &call, std::string(path_));
+  return route_call(context_, &call, prefixes_->passed_on(path_));
 }
 
 Error Dispatcher::not_active() {
@@ -240,6 +256,23 @@ Error Dispatcher::not_active() {
   active_at_ = wire::addresses_of(core_.map(), *active);
   return error_named(names::not_active,
                      fmt::format("management is active on node {}", active->node));
+}
+
+// The handler's answer may have ids and secrets that will never exist.
+Result<ReplyBody> Dispatcher::as_dry_run(Result<ReplyBody> reply) const {
+  const bool is_own_success = reply.ok() && !reply->relayed;
+  if (context_.rehearsal_->has_ended() || (is_own_success && !has_preview_))
+    return ReplyBody(context_.ok());
+  return reply;
+}
+
+void Dispatcher::add_outcome(std::string& data) const {
+  if (data.size() <= 2 || !data.ends_with('}')) return;
+  data.pop_back();
+  if (context_.tells_change_) data += fmt::format(R"(,"changed":{})", context_.has_effect_);
+  if (context_.is_dry_run()) data += R"(,"dryRun":true)";
+  if (!context_.note_.empty()) data += R"(,"note":)" + Json().text(context_.note_).take();
+  data += '}';
 }
 
 Response Dispatcher::respond(Result<ReplyBody> reply) {
@@ -259,7 +292,7 @@ Response Dispatcher::respond(Result<ReplyBody> reply) {
   }
   // A change that is in our map while that has us in place is in the map of the next active
   // service. What was only looked up has to be the newest.
-  const bool changes = context_.request_.method == "POST";
+  const bool changes = context_.request_.method == "POST" && !context_.is_dry_run();
   const bool is_valid =
       core_.in_place() && (changes || context_.looked_at_ < core_.member.lease_until());
   if (!is_valid && !context_.from_anyone_ && !SP_PLANTED_BUG(api_answers_while_not_active)) {
@@ -268,8 +301,7 @@ Response Dispatcher::respond(Result<ReplyBody> reply) {
     return respond(Error(changes ? Code::timed_out : Code::transient, why));
   }
   std::string& data = reply->data;
-  if (!context_.note_.empty() && data.size() > 2 && data.ends_with('}'))
-    data.insert(data.size() - 1, R"(,"note":)" + Json().text(context_.note_).take());
+  add_outcome(data);
   record_outcome("ok");
   // In place: lists have tens of megabytes.
   data.insert(0, fmt::format(R"({{"generation":{},"data":)", core_.map().index));

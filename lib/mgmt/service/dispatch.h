@@ -19,10 +19,13 @@ class Dispatcher {
   Dispatcher(Core& core, Request request, bool is_own_part);
   ~Dispatcher();
   Reply start();
+  Status read_body(const Call& call);
   Reply run_as_guest(const Call* call);
   Reply run_call(const Call& call);
   Error not_active();
+  Result<ReplyBody> as_dry_run(Result<ReplyBody> reply) const;
   Response respond(Result<ReplyBody> reply);
+  void add_outcome(std::string& data) const;
   void record_outcome(std::string_view outcome);
 
   Core& core_;
@@ -31,6 +34,7 @@ class Dispatcher {
   std::string_view path_;  // of the call, without prefixes
   std::optional<Prefixes> prefixes_;
   std::vector<io::Address> active_at_;  // if another service is the active one
+  bool has_preview_ = false;
   bool has_outcome_ = false;
 };
 

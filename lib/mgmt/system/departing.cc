@@ -178,6 +178,7 @@ Reply begin_new_departure(Context& context, DepartureWish wish) {
   const std::string warning = guards_text(core.map(), plan.row, answer);
   if (wish.is_dry_run) {
     if (!warning.empty()) context.note(warning);
+    if (answer.refusal.empty()) context.count_as_change();
     co_return departure_json(core.map(), plan);
   }
   SP_AWAIT_CHECK(detach_others(context, wish));
@@ -262,6 +263,7 @@ Task<Result<CheckStep::Answer>> confirm_departure(Core& core, PlannedDeparture p
 
 Reply begin_departure(Context& context, DepartureWish wish) {
   const map::Map& map = context.map();
+  wish.is_dry_run = context.is_dry_run();
   if (wish.with_remains && is_among_moving_remains(map, wish.volume))
     return R"({"ok":true,"isMoving":true})";
   const map::Departure* const running = map::departure_of(map, wish.volume);
@@ -270,7 +272,6 @@ Reply begin_departure(Context& context, DepartureWish wish) {
   // The caller still relies on the fence, as for the second volume of a machine that is moving.
   if (is_as_asked && (!context.careful() || (stays && wish.may_stay))) {
     if (!stays) SP_CHECK(check_not_attached(map, wish));
-    if (wish.is_dry_run) return context.ok();
     return detach_and_cancel(context, wish, stays && running != nullptr ? running->id : 0);
   }
   if (stays)

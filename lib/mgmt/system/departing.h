@@ -12,7 +12,7 @@ struct DepartureWish {
   ClusterId to = 0;
   std::string template_name{};
   map::Limits pace{};
-  bool is_dry_run = false;
+  bool is_dry_run = false;  // begin_departure() takes it from the request
   // What becomes of attachments at clients that do not belong to the destination: "export" keeps
   // them, "fail" refuses the move, and "detach" and "detachForce" end them first.
   std::string on_attached = "export";

@@ -274,12 +274,7 @@ Reply follow_subjects(Context& context, const Call* call, std::string path,
   }
 }
 
-}  // namespace
-
-Reply route_call(Context& context, const Call* call, std::string path) {
-  if (call->has(lists_all_members))
-    return may_have_volumes_elsewhere(context.map(), context.caller()) ? gather_list(context, path)
-                                                                       : call->run(context);
+Reply route_by_request(Context& context, const Call* call, std::string path) {
   std::vector<std::string> subjects = subjects_of(context, *call);
   if (call->has(chooses_member) && !context.json()["cluster"].is_null()) {
     Value json = context.json();
@@ -294,6 +289,32 @@ Reply route_call(Context& context, const Call* call, std::string path) {
   }
   if (subjects.empty()) return run_at_owner(context, call, context.map().cluster.id);
   return follow_subjects(context, call, path, std::move(subjects));
+}
+
+// If the name is taken, the member that has it compares the settings.
+Reply create_or_compare(Context& context, const Call* call, std::string path) {
+  SP_AWAIT_VALUE(auto reply, route_by_request(context, call, path));
+  const bool is_taken = reply.ok()
+                            ? reply->relayed && error_name_in(*reply->relayed) == names::exists
+                            : reply.error().code() == Code::exists;
+  const std::vector<std::string> given = marked_texts(call->members, context.json(), as::new_name);
+  if (!is_taken || given.empty()) co_return reply;
+  context.end_turn();
+  SP_AWAIT(const std::vector<ClusterId> owners, find_owners(context, call, given));
+  SP_AWAIT_RETURN(run_in(context, call, path, owners.front()));
+}
+
+}  // namespace
+
+Reply route_call(Context& context, const Call* call, std::string path) {
+  if (call->has(lists_all_members))
+    return may_have_volumes_elsewhere(context.map(), context.caller()) ? gather_list(context, path)
+                                                                       : call->run(context);
+  const Value& cluster = context.json()["cluster"];
+  const bool may_be_anywhere = cluster.is_null() || cluster.text_or_empty() == "any";
+  if (context.is_exist_ok() && call->has(chooses_member) && may_be_anywhere)
+    return create_or_compare(context, call, std::move(path));
+  return route_by_request(context, call, std::move(path));
 }
 
 bool updates_new_snapshot(Context& context, const Call& call) {

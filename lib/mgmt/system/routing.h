@@ -12,7 +12,8 @@
 
 namespace sp::mgmt {
 
-// `path` is that of the call, without prefixes. The caller may make the call.
+// `path` is that of the call, without the prefixes that choose members. The caller may make the
+// call.
 Reply route_call(Context& context, const Call* call, std::string path);
 // Cinder takes a snapshot with the prefix, and then updates it without. Whether this request, which
 // has no prefix, is such an update of a snapshot in another member.

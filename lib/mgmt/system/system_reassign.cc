@@ -112,6 +112,10 @@ Task<Status> add_missing_guests(Context& context, ClusterId asker) {
   }
   if (missing.clients.empty()) co_return {};
   SP_CO_CHECK(check_keys_of_nodes(map));
+  if (context.is_dry_run()) {
+    SP_CO_CHECK(context.rehearse(missing));
+    co_return {};
+  }
   // Not through the Context: a guest without attachments is no change that the caller has made.
   SP_AWAIT_VALUE(const Result<uint64_t> index, context.core().propose(missing));
   if (index.ok()) co_return {};

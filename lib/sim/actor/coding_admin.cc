@@ -108,9 +108,9 @@ uint64_t CodingAdmin::any_rate() {
 
 void CodingAdmin::send(const map::AllocationGroup& group, std::optional<uint32_t> data,
                        uint64_t rate) {
-  api::SpTemplateErasure request{.name = group.template_name, .rate = rate};
-  if (data) request.scheme = *data == 0 ? "none" : std::to_string(*data) + "+2";
-  if (data.value_or(0) != 0) request.after_ms = options_.after_ms;
+  api::SpTemplateErasure request{.name = group.template_name, .settings = {.rate = rate}};
+  if (data) request.settings.scheme = *data == 0 ? "none" : std::to_string(*data) + "+2";
+  if (data.value_or(0) != 0) request.settings.after_ms = options_.after_ms;
   const auto call = call_of(request);
   waits_for_ = call.path + " " + call.json;
   cluster_.note("coding: " + waits_for_);

@@ -4,19 +4,12 @@
 //   SP_ANSWERS_TRANSCRIPT=FILE  writes each request and its outcome. To see why a digest has
 //                               changed, compare the files from before and after your change.
 //   SP_ANSWERS_WRITE=1          rewrites the digests
-#include <fstream>
-#include <sstream>
-
-#include "mgmt/service/dispatch.h"
-#include "replay_bench.h"
-#include "source_tree.h"
+#include "sample_walk.h"
 
 namespace sp::mgmt::test::answers {
 namespace {
 
-using Texts = std::vector<std::string>;
-
-Value json_of(std::string_view text) { return parse_json(text).value(); }
+using Texts = SampleWalk::Texts;
 
 // Values of other types, and those of the same type that are likely to be out of range.
 std::vector<Value> replacements(const Value& value) {
@@ -25,7 +18,7 @@ std::vector<Value> replacements(const Value& value) {
   if (value.integer() != nullptr)
     list += fmt::format(R"(,-1,0,1.5,70000,9223372036854775807,"{}")", *value.integer());
   if (value.text() != nullptr) list += fmt::format(R"(,"","a b/c","{:x<300}")", "");
-  return json_of(list + "]").elements();
+  return SampleWalk::json_of(list + "]").elements();
 }
 
 // Adds `body` with each single fault at or below `part`, which is changed only meanwhile.
@@ -45,10 +38,10 @@ void add_faulty_bodies(const Value& body, Value& part, Texts& bodies) {
     add_faulty_bodies(body, part.array()->back(), bodies);
   }
   if (original.object() == nullptr) return;
-  part.object()->emplace_back("unknown", json_of("1"));
+  part.object()->emplace_back("unknown", SampleWalk::json_of("1"));
   add();
   // This one shows the order of the faults.
-  for (auto& [key, member] : *part.object()) member = json_of("[[]]");
+  for (auto& [key, member] : *part.object()) member = SampleWalk::json_of("[[]]");
   add();
   for (size_t i = 0; i < original.members().size(); ++i) {
     part.object()->erase(part.object()->begin() + static_cast<ptrdiff_t>(i));
@@ -74,31 +67,10 @@ Texts paths_of_missing_objects(const Call& call, const std::string& path) {
 
 std::string title_of(const Call& call) { return fmt::format("{} {}", call.method, call.path); }
 
-class Recorder {
+class Recorder : public SampleWalk {
  public:
   Recorder() {
     if (const char* file = std::getenv("SP_ANSWERS_TRANSCRIPT")) transcript_.open(file);
-  }
-
-  void run_line(std::string line) {
-    if (const size_t at = line.find("$KEY"); at != line.npos)
-      line.replace(at, 4, ReplayBench::key_of(9).public_key().text());
-    std::istringstream words(line);
-    std::string verb, method, path, body;
-    words >> verb;
-    if (verb == "scene" || verb == "event") {
-      std::string name;
-      uint16_t number = 0;
-      words >> name >> number;
-      return verb == "scene" ? begin_scene(name) : run_event(name, number);
-    }
-    std::getline(words >> method >> path >> std::ws, body);
-    call_ = call_of({method, std::string(path_prefix) + path});
-    REQUIRE_MESSAGE(call_ != nullptr, "there is no such call");
-    if (verb == "keep") return keep(path, body);
-    REQUIRE((verb == "vary" || verb == "once"));
-    ask_as(all_roles_, path, body);
-    if (verb == "vary") vary(path, body);
   }
 
   // Empty if the call has no sample.
@@ -114,31 +86,12 @@ class Recorder {
     uint64_t requests = 0, successes = 0, checksum = 0;
   };
 
-  void begin_scene(const std::string& name) {
-    if (!common_) common_ = bench_.change_state();
-    bench_.change_state() = *common_;
-    scene_ = name;
-  }
-
-  void run_event(const std::string& name, uint16_t number) {
-    ReplayBench::State& state = bench_.change_state();
-    if (name == "node-down")
-      REQUIRE(apply_really(state.map, map::NodeDown{static_cast<NodeId>(number)}).ok());
-    else if (name == "name-seen-elsewhere")
-      state.map.shadows["v"] = {"v", number};
-    else if (name == "services-hang")
-      state.services_respond = false;
-    else
-      FAIL("there is no such event");
-  }
-
-  void keep(const std::string& path, const std::string& body) {
-    const Response response = ask("file", true, path, body);
-    CHECK_MESSAGE(response.status == 200, response.body);
-    bench_.keep_changes();
-    if (path == "SpTokenCreate")
-      tokens_[json_of(body)["name"].text_or_empty()] =
-          json_of(response.body)["data"]["token"].text_or_empty();
+  Response visit(const Sample& sample) override {
+    call_ = sample.call;
+    if (sample.verb == "keep") return ask("file", true, sample.path, sample.body);
+    ask_as(all_roles_, sample.path, sample.body);
+    if (sample.verb == "vary") vary(sample.path, sample.body);
+    return {};
   }
 
   void vary(const std::string& path, const std::string& body) {
@@ -168,12 +121,7 @@ class Recorder {
 
   Response ask(const std::string& role, bool careful, const std::string& path,
                const std::string& body) {
-    auto [response, effects] = bench_.run({.method = std::string(call_->method),
-                                           .path = std::string(path_prefix) + path,
-                                           .json = body,
-                                           .token = tokens_.at(role),
-                                           .careful = careful,
-                                           .is_encrypted = true});
+    auto [response, effects] = run(role, careful, call_->method, path, body);
     const std::string line = fmt::format("{}\t{} {} {}\t{} {}\t{} {}{}\n", title_of(*call_), scene_,
                                          role, careful ? careful_rules : driver_rules, path, body,
                                          response.status, response.body, effects);
@@ -187,31 +135,14 @@ class Recorder {
   }
 
   const Texts all_roles_{"admin", "operator", "volumes", "viewer", "host", "tenant"};
-  ReplayBench bench_;
-  std::optional<ReplayBench::State> common_;  // each scene starts from it
-  std::string scene_ = "common";
   const Call* call_ = nullptr;  // of the present line
-  std::map<std::string, std::string> tokens_{{"file", "secret-token"}};
   std::map<const Call*, Digest> digests_;
   std::ofstream transcript_;
 };
 
-Texts lines_without_comments(const std::filesystem::path& path) {
-  std::ifstream file(path);
-  REQUIRE_MESSAGE(file.is_open(), path.string());
-  Texts lines;
-  for (std::string line; std::getline(file, line);)
-    if (!line.empty() && !line.starts_with('#')) lines.push_back(line);
-  return lines;
-}
-
 TEST_CASE("answers: each call answers, refuses and proposes as recorded") {
-  const auto folder = sp::test::source_tree() / "tests/unit/mgmt";
   Recorder recorder;
-  for (const std::string& line : lines_without_comments(folder / "answers.samples")) {
-    CAPTURE(line);
-    recorder.run_line(line);
-  }
+  recorder.walk();
   std::set<std::string> digests;
   for (const Call& call : calls()) {
     const std::string digest = recorder.digest_line(call);
@@ -219,11 +150,11 @@ TEST_CASE("answers: each call answers, refuses and proposes as recorded") {
     digests.insert(digest);
   }
   if (std::getenv("SP_ANSWERS_WRITE") != nullptr) {
-    std::ofstream file(folder / "answers.digests");
+    std::ofstream file(SampleWalk::folder() / "answers.digests");
     file << "# Written by answers_test.cc: call, requests, successes, checksum of the outcomes.\n";
     for (const std::string& digest : digests) file << digest << '\n';
   }
-  const Texts recorded = lines_without_comments(folder / "answers.digests");
+  const Texts recorded = SampleWalk::lines_without_comments("answers.digests");
   CHECK(recorded.size() == digests.size());
   for (const std::string& digest : recorded) digests.erase(digest);
   for (const std::string& digest : digests)

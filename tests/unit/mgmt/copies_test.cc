@@ -57,8 +57,10 @@ TEST_CASE("the copies of a template change from feature level 12 on") {
 TEST_CASE_FIXTURE(CopiesBench,
                   "fewer copies need a confirmation, and more copies wait for nothing") {
   CHECK(refuses(R"({"replication":2})", "--yes"));
-  CHECK(update(R"({"replication":2,"dryRun":true})")["note"].text_or_empty().starts_with(
-      "writes need all 2"));
+  CHECK(data("POST", "DryRun/VolumeTemplateUpdate/t",
+             R"({"replication":2,"dropCopies":true})")["note"]
+            .text_or_empty()
+            .starts_with("writes need all 2"));
   CHECK(member.row.templates.at("t").copies == 3);
   update(R"({"replication":2,"minCopies":1,"dropCopies":true})");
   come_to_rest();

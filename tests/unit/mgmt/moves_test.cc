@@ -45,13 +45,15 @@ TEST_CASE("a repeated move changes nothing") {
   other.name = "other";
   bench.member.row.templates["other"] = other;
   size_t before = bench.member.commands.size();
-  CHECK_FALSE(
-      bench.data("POST", "SpVolumeMove/alpha", R"({"template":"t3"})")["unchanged"].is_null());
+  const auto changes = [&bench](const char* json) {
+    return bench.data("POST", "SpVolumeMove/alpha", json)["changed"].boolean_or_false();
+  };
+  CHECK_FALSE(changes(R"({"template":"t3"})"));
   CHECK(bench.member.commands.size() == before);
-  CHECK(bench.data("POST", "SpVolumeMove/alpha", R"({"template":"other"})")["unchanged"].is_null());
+  CHECK(changes(R"({"template":"other"})"));
   REQUIRE(bench.member.row.moves.size() == 1);
   before = bench.member.commands.size();
-  CHECK(bench.data("POST", "SpVolumeMove/alpha", R"({"template":"other"})")["unchanged"].is_null());
+  CHECK_FALSE(changes(R"({"template":"other"})"));
   CHECK(bench.member.commands.size() == before);
   for (const char* json : {R"({"template":"t3"})", R"({"template":"other","iops":5})"})
     CHECK(bench.call("POST", "SpVolumeMove/alpha", json).status != 200);

@@ -58,6 +58,8 @@ class ReplayBench {
     bench_.settle();
     return outcome;
   }
+  const map::Map& map() const { return member_.row; }  // as the last request has left it
+
   // Later requests start from what the last one has left.
   void keep_changes() {
     let_services_respond();

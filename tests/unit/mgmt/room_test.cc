@@ -137,7 +137,7 @@ TEST_CASE_FIXTURE(RoomBench, "more copies are refused where the disks would fill
   complete_recoveries();
   activate_sets();
   fill("big", "t", 2200);  // three copies fill 82 % of each disk
-  post("VolumeTemplateUpdate/t", R"({"replication":3,"dryRun":true})");
+  post("DryRun/VolumeTemplateUpdate/t", R"({"replication":3})");
   fill("more", "t", 300);
   CHECK(is_too_full("VolumeTemplateUpdate/t", R"({"replication":3})"));
   post("VolumeTemplateUpdate/t", R"({"replication":3,"force":true})");

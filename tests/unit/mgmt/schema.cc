@@ -10,11 +10,10 @@ namespace sp::mgmt::test {
 namespace {
 
 constexpr std::string_view kinds[] = {
-    "ApiOk;generation=int;info?=str;ok=true",
+    "ApiOk;changed?=bool;generation=int;info?=str;ok=true",
     "ApiOkSets;+ApiOk;sets=int",
-    "ApiOkVolumeCreate;autoName?=snapshot;generation=int;globalId?=gid;info?=str;name?=volume;"
-    "ok=true",
-    "ApiOkSnapshotCreate;autoName?=snapshot;generation=int;info?=str;ok=true;"
+    "ApiOkVolumeCreate;+ApiOk;autoName?=snapshot;globalId?=gid;name?=volume",
+    "ApiOkSnapshotCreate;+ApiOk;autoName?=snapshot;"
     "snapshotGlobalId?=gid;snapshotVisibleVolumeId?=int",
     "AttachmentDesc;client=1..4095;cluster?=str;clusterId?=lid;globalId?=gid;pos=0..1023;"
     "rights='rw'|'ro';snapshot=bool;tags={tag:str};volume=volume|snapshot",

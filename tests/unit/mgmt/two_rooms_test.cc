@@ -207,10 +207,11 @@ TEST_CASE("two rooms: four copies go without erasure coding and without special 
 
 TEST_CASE("two rooms: a fourth copy is refused with the advice to name the rooms") {
   StateBench bench(map::level_of_rooms);
-  const std::string four = R"({"replication":4,"dryRun":true})";
-  CHECK(mentions(bench.call("POST", "VolumeTemplateUpdate/t", four), "need exactly two rooms"));
+  const std::string four = R"({"replication":4})";
+  CHECK(mentions(bench.call("POST", "DryRun/VolumeTemplateUpdate/t", four),
+                 "need exactly two rooms"));
   name_two_rooms(bench);
-  bench.post("VolumeTemplateUpdate/t", four);
+  bench.post("DryRun/VolumeTemplateUpdate/t", four);
 }
 
 TEST_CASE("two rooms: a drained disk gives its copies to its own room") {
