@@ -35,14 +35,13 @@ int show(cli::Remote& remote, const Values& v) {
 }
 
 int forget(cli::Remote& remote, const Values& v) {
-  if (v.accept_loss && v.confirmation.dry_run) return cli::preview_loss(remote, v.disk);
+  if (v.accept_loss && remote.dry_run) return cli::preview_loss(remote, v.disk);
   if (v.accept_loss) {
     const auto accepted =
         remote.send(api::DiskIgnore{v.disk, static_cast<DiskId>(v.keep.value_or(0))});
     if (!accepted.ok()) return remote.failed(accepted.error());
   }
-  return remote.destroy(v.confirmation, "DisksList", api::DiskForget{v.disk, v.force},
-                        fmt::format("disk {} forgotten", v.disk));
+  return remote.change(api::DiskForget{v.disk, v.force}, fmt::format("disk {} forgotten", v.disk));
 }
 
 int set_journal(cli::Remote& remote, const Values& v) {
@@ -56,15 +55,15 @@ int set_journal(cli::Remote& remote, const Values& v) {
 void add_accept_verb(cli::Options& options, cli::Remote& remote, cli::Confirmation& given) {
   options.verb("accept-outdated", "Serve data that is left only on disks with damaged metadata.")
       .flag("--yes", given.yes, "Confirm that some blocks may have older content.")
-      .flag("--dry-run", given.dry_run, "List the ranges that are concerned, and change nothing.")
-      .check([&given]() -> Status {
-        if (given.yes || given.dry_run) return {};
+      .flag("--dry-run", remote.dry_run, "List the ranges that are concerned, and change nothing.")
+      .check([&]() -> Status {
+        if (given.yes || remote.dry_run) return {};
         return Error(Code::invalid,
                      "some blocks may get older content: see where with --dry-run, and confirm "
                      "with --yes");
       })
       .run([&] {
-        if (given.dry_run) return remote.list("SpOutdatedRanges", cli::columns::losses);
+        if (remote.dry_run) return remote.list("SpOutdatedRanges", cli::columns::losses);
         return remote.change(cli::plain_post("SpOutdatedAccept"),
                              "the damaged disks return with the newest version of each block");
       });
@@ -87,28 +86,32 @@ int main(int argc, char** argv) {
       return number.ok() ? Status() : std::move(number).error().with("DISK");
     });
   };
+  const auto change = [&](const char* name, const char* help) -> cli::Options& {
+    return remote.changing(verb(name, help));
+  };
+
   options.verb("list", "List all disks.").run([&] {
     return remote.list("DisksList", cli::columns::disks);
   });
   verb("show", "Show one disk. The command fails if the disk is down.").run([&] {
     return show(remote, v);
   });
-  auto& describing = verb("describe", "Set the description of a disk.")
+  auto& describing = change("describe", "Set the description of a disk.")
                          .argument("TEXT", v.description,
                                    "Description: at most 30 letters, digits, '_', '-' and spaces.");
   describing.run([&] {
     return remote.change(api::DiskSetDescription{v.disk, v.description},
                          fmt::format("disk {} described", v.disk));
   });
-  verb("eject", "Take a disk out of use at once.").run([&] {
+  change("eject", "Take a disk out of use at once.").run([&] {
     return remote.change(cli::plain_post("DiskEject", v.disk),
                          fmt::format("disk {} is out of use", v.disk));
   });
-  verb("retest", "Test a disk that is out of use, and return it to use if it passes.").run([&] {
+  change("retest", "Test a disk that is out of use, and return it to use if it passes.").run([&] {
     return remote.change(cli::plain_post("SpDiskRetest", v.disk),
                          fmt::format("disk {} is being tested", v.disk));
   });
-  verb("allow-reads", "Let a disk answer reads alone, although its data may be stale.").run([&] {
+  change("allow-reads", "Let a disk answer reads alone, although its data may be stale.").run([&] {
     return remote.change(
         cli::plain_post("SpDiskAllowReads", v.disk),
         fmt::format("disk {} answers reads until the other copies return", v.disk));
@@ -125,7 +128,7 @@ int main(int argc, char** argv) {
       .argument("PATH", v.journal, "A spare journal on the node of the disk, or 'none'.")
       .run([&] { return set_journal(remote, v); });
   auto& forgetting = verb("forget", "Remove a disk from the cluster permanently.");
-  v.confirmation.add(forgetting, v.disk);
+  v.confirmation.add(forgetting, remote, v.disk);
   forgetting
       .flag(
           "--accept-loss", v.accept_loss,

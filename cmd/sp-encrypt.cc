@@ -71,6 +71,6 @@ int main(int argc, char** argv) {
   auto& erasing = verb("erase", erase_device, "Destroy the key of a disk, and so all its data.");
   erasing.argument("DEVICE", v.device, "Device or file of the disk.")
       .flag("--force", v.force, "Proceed even if a cluster may still need the disk.");
-  v.confirmation.add(erasing, v.device);
+  v.confirmation.add(erasing, remote, v.device);
   return options.execute(argc, argv);
 }

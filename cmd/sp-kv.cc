@@ -75,19 +75,18 @@ int main(int argc, char** argv) {
     if (api::is_utf8(v.key) && api::is_utf8(v.value)) return {};
     return Error(Code::invalid, "KEY and VALUE must be UTF-8; convert them with iconv or base64");
   });
-  setting.run([&] { return set(remote, v); });
+  remote.changing(setting).run([&] { return set(remote, v); });
   auto& unsetting = verb("unset", "Remove a key.").argument("KEY", v.key, "Name of the key.");
   unsetting.number("--if-version", 0, INT64_MAX, v.if_version,
                    "Make the change only if the bucket still has this version.");
-  unsetting.run([&] { return set(remote, v); });
-  verb("create", "Create an empty bucket.").run([&] {
+  remote.changing(unsetting).run([&] { return set(remote, v); });
+  remote.creating(verb("create", "Create an empty bucket.")).run([&] {
     return remote.change(api::BucketCreate{v.bucket}, fmt::format("bucket {} created", v.bucket));
   });
   auto& deleting = verb("delete", "Delete a bucket with all its keys.");
-  v.confirmation.add(deleting, v.bucket);
+  v.confirmation.add(deleting, remote, v.bucket);
   deleting.run([&] {
-    return remote.destroy(v.confirmation, v.call("KV/List"), api::BucketDelete{v.bucket},
-                          fmt::format("bucket {} deleted", v.bucket));
+    return remote.change(api::BucketDelete{v.bucket}, fmt::format("bucket {} deleted", v.bucket));
   });
   return options.execute(argc, argv);
 }

@@ -28,13 +28,13 @@ struct Values {
 
 int add_node(cli::Remote& remote, const Values& v) {
   const auto id = static_cast<NodeId>(*parse_number(v.node, limits::nodes_max));
-  return remote.change(api::SpNodeAdd{id, v.name, v.address, v.fault_set, !v.no_vote, v.room},
+  const std::optional<bool> voting = v.no_vote ? std::optional(false) : std::nullopt;
+  return remote.change(api::SpNodeAdd{id, v.name, v.address, v.fault_set, voting, v.room},
                        fmt::format("node {} added", v.node));
 }
 
 int remove_node(cli::Remote& remote, const Values& v) {
-  return remote.destroy(v.confirmation, "SpNodesList", api::SpNodeRemove{v.node, v.force},
-                        fmt::format("node {} removed", v.node));
+  return remote.change(api::SpNodeRemove{v.node, v.force}, fmt::format("node {} removed", v.node));
 }
 
 int forget_server(cli::Remote& remote, const Values& v) {
@@ -82,13 +82,15 @@ int main(int argc, char** argv) {
       .text("--room", "NAME", v.room, "Room of the node, in a cluster with two rooms.")
       .flag("--no-vote", v.no_vote, "Add the node without a vote in the quorum.");
   adding.check([&] { return is_number("NODE", v.node, limits::nodes_max); });
-  adding.run([&] { return add_node(remote, v); });
+  remote.creating(adding).run([&] { return add_node(remote, v); });
   auto& removing = options.verb("remove", "Remove a node from the cluster permanently.");
   removing.argument("NODE", v.node, "Number or name of the node.")
       .flag("--force", v.force, "Remove it even if it may use volumes of other members.");
-  v.confirmation.add(removing, v.node);
+  v.confirmation.add(removing, remote, v.node);
   removing.run([&] { return remove_node(remote, v); });
-  options.verb("forget-server", "Stop expecting a server that is down and has no disk.")
+  remote
+      .changing(
+          options.verb("forget-server", "Stop expecting a server that is down and has no disk."))
       .argument("NODE", v.node, "Number or name of the node.")
       .argument("SERVER", v.server, "Number of the server on that node.")
       .check([&] { return is_number("SERVER", v.server, limits::servers_per_node_max); })
@@ -100,7 +102,7 @@ int main(int argc, char** argv) {
     if (v.voting == "yes" || v.voting == "no") return {};
     return Error(Code::invalid, "VOTING: '" + v.voting + "' is neither yes nor no");
   });
-  voting.run([&] { return set_voting(remote, v); });
+  remote.changing(voting).run([&] { return set_voting(remote, v); });
   auto& raising =
       options.verb("raise-level", "Raise the feature level, after all nodes have been upgraded.");
   raising.argument("LEVEL", v.level, "New feature level. The level cannot be lowered again.");

@@ -58,24 +58,25 @@ int main(int argc, char** argv) {
   auto& adding = verb("add", "Add disks to a group. Creates the group if it does not exist.")
                      .arguments("DISK", v.disks, "Disk numbers.")
                      .flag("--force", v.force, "Proceed even if disks would become too full.");
-  adding.check([&] { return check_disks(v); }).run([&] { return change_disks(remote, v, true); });
+  remote.creating(adding).check([&] { return check_disks(v); }).run([&] {
+    return change_disks(remote, v, true);
+  });
   auto& removing = verb("remove", "Remove disks from a group. Their data moves to the other disks.")
                        .arguments("DISK", v.disks, "Disk numbers.")
                        .flag("--force", v.force, "Proceed even if disks would become too full.");
-  removing.check([&] { return check_disks(v); }).run([&] {
+  remote.changing(removing).check([&] { return check_disks(v); }).run([&] {
     return change_disks(remote, v, false);
   });
   auto& renaming = verb("rename", "Rename a group.").argument("NEW", v.rename, "New name.");
-  renaming.run([&] {
+  remote.changing(renaming).run([&] {
     return remote.change(api::PlacementGroupUpdate{.group = v.group, .rename = v.rename},
                          fmt::format("placement group {} is now {}", v.group, v.rename));
   });
   auto& deleting = verb("delete", "Delete a group that no template uses.");
-  v.confirmation.add(deleting, v.group);
+  v.confirmation.add(deleting, remote, v.group);
   deleting.run([&] {
-    return remote.destroy(v.confirmation, v.call("PlacementGroupDescribe"),
-                          cli::plain_post("PlacementGroupDelete", v.group),
-                          fmt::format("placement group {} deleted", v.group));
+    return remote.change(cli::plain_post("PlacementGroupDelete", v.group),
+                         fmt::format("placement group {} deleted", v.group));
   });
   return options.execute(argc, argv);
 }

@@ -12,7 +12,7 @@ int main(int argc, char** argv) {
                        "Verify the data on disks, and repair damage from other copies.");
   cli::Remote remote(options);
   const auto verb = [&](const char* name, const char* help) -> cli::Options& {
-    return options.verb(name, help)
+    return remote.changing(options.verb(name, help))
         .optional_arguments("DISK", disks, "Disk numbers (default: all disks that are up).")
         .check([&] { return cli::check_disk_numbers(disks); });
   };

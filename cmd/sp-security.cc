@@ -45,7 +45,7 @@ int main(int argc, char** argv) {
                     "nodeKeysRequired NODE_KEYS_REQUIRED boolean, apiTlsRequired API_TLS_REQUIRED "
                     "boolean, dataEncrypted DATA_ENCRYPTED boolean, aes256 AES_256 boolean"));
   });
-  options.verb("require", "Require node keys, TLS for the API, or sealed secrets.")
+  remote.changing(options.verb("require", "Require node keys, TLS for the API, or sealed secrets."))
       .argument("WHAT", word, "wire, api or secrets.")
       .check(one_of(word, {"wire", "api", "secrets"}))
       .run([&] {
@@ -55,7 +55,7 @@ int main(int argc, char** argv) {
         return remote.change(cli::plain_post("SpSecretsSeal"),
                              "the secrets of hosts are being sealed");
       });
-  options.verb("allow", "Accept the cluster key, or plain HTTP, again.")
+  remote.changing(options.verb("allow", "Accept the cluster key, or plain HTTP, again."))
       .argument("WHAT", word, "cluster-key or plain-http.")
       .check(one_of(word, {"cluster-key", "plain-http"}))
       .run([&] {
@@ -63,7 +63,9 @@ int main(int argc, char** argv) {
           return set(remote, {.node_keys_required = false}, "the cluster key is accepted");
         return set(remote, {.api_tls_required = false}, "plain HTTP is accepted");
       });
-  options.verb("encrypt-data", "Set whether volume data is encrypted on the storage network.")
+  remote
+      .changing(options.verb("encrypt-data",
+                             "Set whether volume data is encrypted on the storage network."))
       .argument("ENCRYPT", word, "yes or no.")
       .check(one_of(word, {"yes", "no"}))
       .run([&] {
@@ -71,7 +73,7 @@ int main(int argc, char** argv) {
                    word == "yes" ? "volume data is encrypted on the network"
                                  : "volume data travels in clear text");
       });
-  options.verb("cipher", "Choose the cipher of new connections between services.")
+  remote.changing(options.verb("cipher", "Choose the cipher of new connections between services."))
       .argument("CIPHER", word, "aes-128 or aes-256.")
       .check(one_of(word, {"aes-128", "aes-256"}))
       .run([&] {

@@ -59,7 +59,9 @@ int main(int argc, char** argv) {
   create.flag("--force", v.create.force,
               "Take the volume from a client that has it attached read-write.");
   add_switches(create);
-  create.check([&] { return v.check_create(); }).run([&] { return create_share(remote, v); });
+  remote.creating(create).check([&] { return v.check_create(); }).run([&] {
+    return create_share(remote, v);
+  });
 
   auto& update = verb("update", "Change the clients of a share, their rights, or its settings.");
   update.list(
@@ -74,20 +76,21 @@ int main(int argc, char** argv) {
   update.text("--wait-for-room", "DURATION", v.wait_for_room,
               "How long a write waits on full disks: a duration, or forever (default). A write "
               "that fails shuts the file system down.");
-  update.check([&] { return v.check_update(); }).run([&] { return update_share(remote, v); });
+  remote.changing(update).check([&] { return v.check_update(); }).run([&] {
+    return update_share(remote, v);
+  });
 
   auto& move = verb("move", "Move a share to another node.");
   move.number("--to", 1, UINT16_MAX, v.to,
               "Number of the new node (default: the node with the fewest shares).");
   add_no_wait(move);
-  move.run([&] { return move_share(remote, v); });
+  remote.changing(move).run([&] { return move_share(remote, v); });
 
   auto& deleting = verb("delete", "Delete a share. Its volume and its files are kept.");
-  confirmation.add(deleting, v.name);
+  confirmation.add(deleting, remote, v.name);
   deleting.run([&] {
-    return remote.destroy(confirmation, v.call("SpShareDescribe"),
-                          cli::plain_post("SpShareDelete", v.name),
-                          "share " + v.name + " deleted; its volume stays");
+    return remote.change(cli::plain_post("SpShareDelete", v.name),
+                         "share " + v.name + " deleted; its volume stays");
   });
   return options.execute(argc, argv);
 }

@@ -30,11 +30,10 @@ struct Values {
   cli::TrashValues trash;
 };
 
-void add_confirmation(cli::Options& verb, cli::Confirmation& given) {
+void add_confirmation(cli::Options& verb, cli::Remote& remote, cli::Confirmation& given) {
   verb.flag("--yes", given.yes, "Confirm that the data written since the snapshot may be lost.");
-  verb.flag("--dry-run", given.dry_run, "Print what would be done, and change nothing.");
-  verb.check([&given]() -> Status {
-    if (given.yes || given.dry_run) return {};
+  remote.changing(verb).check([&]() -> Status {
+    if (given.yes || remote.dry_run) return {};
     return Error(Code::invalid, "what was written since is lost: give --yes, or --dry-run to look");
   });
 }
@@ -79,10 +78,10 @@ int main(int argc, char** argv) {
       "--freeze", "COMMAND", v.freeze,
       "Run 'COMMAND freeze VOLUME...' before the snapshot and 'COMMAND thaw VOLUME...' after it.");
   creating.check([&] { return cli::check_targets(v.names); });
-  creating.run([&] {
-    return cli::while_frozen("sp-snap", v.freeze, cli::volumes_of(v.names), [&] {
-      return cli::take_snapshots(remote.everywhere(), v.names, v.taken);
-    });
+  remote.creating(creating).run([&] {
+    return cli::while_frozen(
+        "sp-snap", remote.dry_run ? "" : v.freeze, cli::volumes_of(v.names),
+        [&] { return cli::take_snapshots(remote.everywhere(), v.names, v.taken); });
   });
   options.verb("list", "List all snapshots, or the snapshots of one volume.")
       .optional_argument("VOLUME", v.volume, "Name of the volume, or ~ID.")
@@ -93,31 +92,37 @@ int main(int argc, char** argv) {
     return remote.everywhere().show("Snapshot/" + api::path_part(v.name), cli::columns::snapshot);
   });
   cli::add_snapshot_trash(options, remote, v.trash);
-  verb("rename", "Rename a snapshot.").argument("NEW", v.name_new, "New name.").run([&] {
-    return remote.everywhere().change(api::SnapshotUpdate{.snapshot = v.name, .rename = v.name_new},
-                                      fmt::format("snapshot {} is now {}", v.name, v.name_new));
-  });
-  auto& tagging = verb("tag", "Change the tags of a snapshot.");
+  remote.changing(verb("rename", "Rename a snapshot."))
+      .argument("NEW", v.name_new, "New name.")
+      .run([&] {
+        return remote.everywhere().change(
+            api::SnapshotUpdate{.snapshot = v.name, .rename = v.name_new},
+            fmt::format("snapshot {} is now {}", v.name, v.name_new));
+      });
+  auto& tagging = remote.changing(verb("tag", "Change the tags of a snapshot."));
   tagging.arguments("NAME=VALUE", v.tags, "Tags to set. An empty value removes the tag.");
   tagging.check([&] { return cli::checked(cli::parse_tags(v.tags)); }).run([&] {
     return tag(remote, v);
   });
   auto& keeping = verb("keep", "Change how long a snapshot is kept (default: permanently).");
   v.taken.stay.add(keeping);
-  keeping.run([&] { return cli::keep_snapshot(remote.everywhere(), v.name, v.taken.stay); });
+  remote.changing(keeping).run(
+      [&] { return cli::keep_snapshot(remote.everywhere(), v.name, v.taken.stay); });
   auto& rolling = options.verb("rollback", "Roll a detached volume back to a snapshot.");
   rolling.argument("VOLUME", v.volume, "Name of the volume, or ~ID.");
   rolling.argument("SNAPSHOT", v.name, "Name of the snapshot, or ~ID.");
-  add_confirmation(rolling, v.confirmation);
+  add_confirmation(rolling, remote, v.confirmation);
   rolling.run([&] {
-    return cli::roll_back(remote.everywhere(), v.volume, v.name, v.confirmation.dry_run);
+    return remote.everywhere().change(
+        api::VolumeRevert{v.volume, v.name},
+        fmt::format("volume {} is as in snapshot {}", v.volume, v.name));
   });
   auto& cloning = verb("clone", "Create a volume from a snapshot.")
                       .argument("VOLUME", v.name_new, "Name of the new volume.");
   cloning.room("--size", v.size,
                "Size, such as 10G (default and minimum: the size of the snapshot).");
   v.options.add(cloning);
-  cloning.run([&] { return clone(remote, v); });
+  remote.creating(cloning).run([&] { return clone(remote, v); });
   replicate::StreamValues streams;
   replicate::add_stream_verbs(options, remote, streams);
   return options.execute(argc, argv);

@@ -13,8 +13,7 @@ int main(int argc, char** argv) {
   cli::Options options("sp-system", "List, add and remove the clusters of a system.");
   cli::Remote remote(options);
   const auto verb = [&](const char* name, const char* help) -> cli::Options& {
-    return options.verb(name, help)
-        .flag("--dry-run", v.dry_run, "Print what would be done, and change nothing.");
+    return remote.changing(options.verb(name, help));
   };
   const auto check_name = [&]() -> Status {
     if (v.name.empty()) return Error(Code::invalid, "NAME must not be empty");
@@ -26,7 +25,9 @@ int main(int argc, char** argv) {
   options.verb("card", "Print the public facts that 'add' needs about this cluster.").run([&] {
     return cli::print_card(remote);
   });
-  verb("add", "Add the cluster of a card to this system, and print its invitation.")
+  remote
+      .creating(options.verb("add",
+                             "Add the cluster of a card to this system, and print its invitation."))
       .argument("FILE", v.file, "The output of 'card', or - for standard input.")
       .text("--as", "NAME", v.as, "Its name in the system (default: the name of the cluster).")
       .check([&] { return v.as.empty() ? Status() : map::check_member_name(v.as); })
@@ -53,7 +54,7 @@ int main(int argc, char** argv) {
           .argument("NAME", v.name, "Name of the member.")
           .flag("--force", v.force, "Forget it even if it answers, or has not joined.")
           .check(check_name);
-  v.confirmation.add(forgetting, v.name);
+  v.confirmation.add(forgetting, remote, v.name);
   forgetting.run([&] { return cli::forget_member(remote, v); });
   return options.execute(argc, argv);
 }

@@ -19,8 +19,13 @@ int main(int argc, char** argv) {
   const auto verb = [&](const char* name, const char* help, auto work) -> cli::Options& {
     return options.verb(name, help).run([&, work] { return work(remote, v); });
   };
+  const auto change = [&](const char* name, const char* help, auto work) -> cli::Options& {
+    cli::Options& made = verb(name, help, work);
+    return std::string_view(name).starts_with("add-") ? remote.creating(made)
+                                                      : remote.changing(made);
+  };
   const auto of_host = [&](const char* name, const char* help, auto work) -> cli::Options& {
-    return verb(name, help, work)
+    return change(name, help, work)
         .argument("NAME", v.name, host)
         .list("--network", "NET", v.networks,
               "Allow the host to connect from this network. A host without networks may connect "
@@ -36,8 +41,8 @@ int main(int argc, char** argv) {
   const auto addresses = [&] { return targetctl::check_addresses(v); };
   const auto exporting = [&] { return targetctl::check_export(v); };
 
-  verb("add-group", "Create a target group: a set of portals that serve the same exports.",
-       targetctl::add_group)
+  change("add-group", "Create a target group: a set of portals that serve the same exports.",
+         targetctl::add_group)
       .argument("GROUP", v.group, group)
       .choice("--protocol", {"nvmf", "iscsi"}, v.protocol,
               "Protocol of the group: NVMe/TCP or iSCSI.")
@@ -46,10 +51,10 @@ int main(int argc, char** argv) {
           "--address", "ADDRESS", v.addresses,
           "Floating address of the whole group, as IP[/PREFIX][:PORT]. Give one for each network.")
       .check(addresses);
-  verb("delete-group", "Delete a target group and its portals.", targetctl::delete_group)
+  change("delete-group", "Delete a target group and its portals.", targetctl::delete_group)
       .argument("GROUP", v.group, group);
-  verb("add-portal", "Add a portal (an address where hosts connect) to a group.",
-       targetctl::add_portal)
+  change("add-portal", "Add a portal (an address where hosts connect) to a group.",
+         targetctl::add_portal)
       .argument("GROUP", v.group, group)
       .argument("ADDRESS", v.address,
                 "Address of the portal, as IP[/PREFIX][:PORT]. Write IPv6 as [IP]/PREFIX:PORT.")
@@ -60,7 +65,7 @@ int main(int argc, char** argv) {
       .flag("--fixed", v.fixed,
             "Never move the address to another node: the home node has this IP permanently.")
       .check(addresses);
-  verb("delete-portal", "Delete a portal.", targetctl::delete_portal)
+  change("delete-portal", "Delete a portal.", targetctl::delete_portal)
       .argument(
           "ADDRESS", v.address,
           "Address of the portal, as IP:PORT. PORT is optional if the IP has only one portal.")
@@ -76,9 +81,9 @@ int main(int argc, char** argv) {
       .flag("--no-target-secret", v.no_target_secret,
             "Remove the secret and the user name of the target.")
       .check([&] { return targetctl::check_host_change(v); });
-  verb("delete-host", "Delete a host.", targetctl::delete_host).argument("NAME", v.name, host);
-  verb("export", "Export volumes or snapshots, or add hosts to their exports.",
-       targetctl::export_volumes)
+  change("delete-host", "Delete a host.", targetctl::delete_host).argument("NAME", v.name, host);
+  change("export", "Export volumes or snapshots, or add hosts to their exports.",
+         targetctl::export_volumes)
       .arguments("VOLUME", v.volumes, "Volumes or snapshots.")
       .text("--group", "GROUP", v.group,
             "Target group that serves the volumes. Required if several groups could serve them.")
@@ -97,21 +102,21 @@ int main(int argc, char** argv) {
             "Fence a client that has a volume read-write. Also allow a change of the rights or the "
             "block size of an export that has hosts.")
       .check(exporting);
-  verb("unexport", "Delete exports, or remove hosts from them.", targetctl::unexport)
+  change("unexport", "Delete exports, or remove hosts from them.", targetctl::unexport)
       .arguments("VOLUME", v.volumes, "Volumes or snapshots.")
       .list("--host", "NAME", v.hosts,
             "Remove only this host, and keep the exports. Can be repeated.")
       .flag("--all-hosts", v.all_hosts,
             "Undo 'export --all-hosts'. Hosts that were added with --host keep their access.")
       .flag("--force", v.force, "Continue even if a host that loses access is connected.");
-  verb("move", "Move an export or a share to another service.", targetctl::move_export)
+  change("move", "Move an export or a share to another service.", targetctl::move_export)
       .argument("VOLUME", v.volume, "The exported volume or snapshot.")
       .text("--to", "NODE[.K]", v.to,
             "Move it to service K of this node (default: the service with the fewest exports).")
       .check(exporting);
   verb("balance", "Spread exports and shares evenly over the services.", targetctl::balance)
       .flag("--dry-run", v.dry_run, "List the moves, but do not carry them out.");
-  verb("base-name", "Show or set the prefix of the names of iSCSI targets.", targetctl::base_name)
+  change("base-name", "Show or set the prefix of the names of iSCSI targets.", targetctl::base_name)
       .optional_argument("IQN", v.name, "New prefix, such as iqn.2026-01.com.example.");
   verb("secrets", "Show whether the secrets of hosts are sealed, and which nodes can open them.",
        targetctl::secrets);

@@ -22,10 +22,9 @@ struct Values {
   std::optional<uint64_t> copies, min_copies, size, disk_sets;
   cli::LimitOptions limits;
   cli::ErasureOptions erasure;
-  bool propagate = false, exist_ok = false;
+  bool propagate = false, force = false;
   cli::Confirmation confirmation;
 
-  bool places() const { return copies || !(place_all + place_tail + place_head).empty(); }
   std::string call(const char* name_of_call) const {
     return std::string(name_of_call) + "/" + api::path_part(name);
   }
@@ -51,26 +50,43 @@ api::TemplateSettings settings_of(const Values& v) {
                                  .place_head = cli::if_given(v.place_head),
                                  .copies = v.copies,
                                  .size_bytes = v.size,
-                                 .limits = v.limits.wish()};
+                                 .limits = v.limits.wish(),
+                                 .erasure = v.erasure.settings()};
   if (v.min_copies) settings.min_copies = *v.min_copies;
   return settings;
 }
 
+// Erasure coding alone has a call of its own, which changes nothing if it is refused.
+cli::AnyCall update_call(const cli::Remote& remote, const Values& v) {
+  api::VolumeTemplateUpdate request{
+      .name = v.name,
+      .settings = settings_of(v),
+      .rename = cli::if_given(v.rename),
+      .propagate = v.propagate,
+      .drop_copies = v.copies && (v.confirmation.yes || remote.dry_run)};
+  const auto erasure = std::exchange(request.settings.erasure, std::nullopt);
+  if (erasure && cli::AnyCall(request).json.empty())
+    return api::SpTemplateErasure{v.name, *erasure, v.force};
+  request.settings.erasure = erasure;
+  request.force = v.force;
+  return request;
+}
+
 int update(cli::Remote& remote, const Values& v) {
-  const api::VolumeTemplateUpdate request{.name = v.name,
-                                          .settings = settings_of(v),
-                                          .rename = cli::if_given(v.rename),
-                                          .propagate = v.propagate,
-                                          .force = v.erasure.force && v.places(),
-                                          .drop_copies = v.confirmation.yes && v.copies,
-                                          .dry_run = v.confirmation.dry_run};
-  if (!request.dry_run) return v.erasure.update(remote, request);
-  return remote.change(request, fmt::format("template {} would be updated", v.name));
+  const int code =
+      remote.change(update_call(remote, v), fmt::format("template {} updated", v.name));
+  if (code != cli::exit_done || !v.erasure.settings() || v.erasure.rate) return code;
+  const std::string name = v.rename.empty() ? v.name : v.rename;
+  if (const auto row = remote.get("VolumeTemplateDescribe/" + api::path_part(name));
+      row.ok() && (*row)["erasure"]["rate"].text_or_empty() == "0")
+    fmt::print(stderr, "note: its erasure coding is paused; --erasure-rate 100M lets it go on\n");
+  return code;
 }
 
 int create(cli::Remote& remote, const Values& v) {
   const auto disk_sets = static_cast<uint32_t>(v.disk_sets.value_or(0));
-  const int code = v.erasure.create(remote, {v.name, settings_of(v), disk_sets}, v.exist_ok);
+  const int code = remote.change(api::VolumeTemplateCreate{v.name, settings_of(v), disk_sets},
+                                 fmt::format("template {} created", v.name));
   const uint64_t copies = v.copies.value_or(3), least = v.min_copies.value_or(2);
   if (code == cli::exit_done && copies > 1 && least >= copies)
     fmt::print(stderr,
@@ -95,21 +111,6 @@ int split(cli::Remote& remote, const Values& v) {
       api::SpTemplateSplit{.name = v.name, .disk_sets = count, .automatic = !count},
       count ? fmt::format("template {} is to have {} disk sets", v.name, *count)
             : fmt::format("template {} splits its disk sets by itself", v.name));
-}
-
-// The API names what has gone; a dry run has to look for itself.
-int delete_template(cli::Remote& remote, const Values& v) {
-  std::string what = fmt::format("template {} deleted", v.name);
-  if (v.confirmation.dry_run) {
-    std::vector<std::string> names;
-    if (const auto trash = remote.get("SpVolumesDeleted"); trash.ok())
-      for (const api::Value& row : trash->elements())
-        if (row["templateName"].text_or_empty() == v.name)
-          names.push_back(row["name"].text_or_empty());
-    if (!names.empty()) what += "; deleted permanently from the trash: " + api::some_of(names);
-  }
-  return remote.destroy(v.confirmation, v.call("VolumeTemplateDescribe"),
-                        cli::plain_post("VolumeTemplateDelete", v.name), what);
 }
 
 }  // namespace
@@ -139,9 +140,7 @@ int main(int argc, char** argv) {
   creating.number("--disk-sets", 1, limits::sets_per_group_max, v.disk_sets,
                   "Fixed number of disk sets, a power of two (default: grows with the disks).");
   add_policy(creating, v);
-  creating.flag("--exist-ok", v.exist_ok,
-                "Succeed if the template already exists with these settings.");
-  creating.run([&] { return create(remote, v); });
+  remote.creating(creating).run([&] { return create(remote, v); });
   auto& updating =
       verb("update", "Change a template. If the placement changes, the data of its volumes moves.");
   updating.text("--place-all", "GROUP", v.place_all,
@@ -149,17 +148,14 @@ int main(int argc, char** argv) {
   updating.number("--copies", 1, limits::copies_in_rooms, v.copies,
                   "Number of copies of each block. The volumes stay in use while it changes.");
   updating.flag("--yes", v.confirmation.yes, "Confirm that fewer --copies delete copies.");
-  updating.flag("--dry-run", v.confirmation.dry_run,
-                "Only check the change of the copies or the placement.");
+  remote.changing(updating);
   updating.text("--rename", "NEW", v.rename, "New name.");
   add_policy(updating, v);
   updating.flag("--propagate", v.propagate,
                 "Apply the new limits to the existing volumes of the template as well.");
-  updating.flag("--force", v.erasure.force,
+  updating.flag("--force", v.force,
                 "Proceed even if disks would become too full, or added copies would share a node.");
   updating.check([&v]() -> Status {
-    if (v.confirmation.dry_run && (!v.places() || v.erasure.any()))
-      return Error(Code::invalid, "--dry-run checks --copies and --place-*, without --erasure");
     if (!v.propagate || v.limits.any()) return {};
     return Error(Code::invalid, "--propagate is about limits: give some, as --iops");
   });
@@ -173,9 +169,12 @@ int main(int argc, char** argv) {
     const auto count = set_count_of(v.set_count);
     return count.ok() ? Status() : count.error();
   });
-  splitting.run([&] { return split(remote, v); });
+  remote.changing(splitting).run([&] { return split(remote, v); });
   auto& deleting = verb("delete", "Delete a template that no volume uses.");
-  v.confirmation.add(deleting, v.name);
-  deleting.run([&] { return delete_template(remote, v); });
+  v.confirmation.add(deleting, remote, v.name);
+  deleting.run([&] {
+    return remote.change(cli::plain_post("VolumeTemplateDelete", v.name),
+                         fmt::format("template {} deleted", v.name));
+  });
   return options.execute(argc, argv);
 }

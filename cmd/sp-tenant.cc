@@ -54,20 +54,21 @@ int main(int argc, char** argv) {
   verb("volumes", "List the volumes and snapshots of a tenant.").run([&] {
     return cli::of_one_member(remote, cli::list_tenant_volumes(remote, v));
   });
-  with_settings(verb("create", "Create a tenant."), v).run([&] {
+  with_settings(remote.creating(verb("create", "Create a tenant.")), v).run([&] {
     return cli::create_tenant(remote, v);
   });
-  with_settings(verb("update", "Change a tenant."), v).run([&] {
+  with_settings(remote.changing(verb("update", "Change a tenant.")), v).run([&] {
     return cli::update_tenant(remote, v);
   });
   auto& deleting = verb("delete", "Delete a tenant that has no volumes, snapshots or tokens.");
   deleting.flag("--force", v.force, "Delete it here although it has volumes in another member.");
-  v.confirmation.add(deleting, v.name);
+  v.confirmation.add(deleting, remote, v.name);
   deleting.run([&] { return cli::delete_tenant(remote, v); });
   for (cli::Options* const changing :
        {&verb("assign", "Give volumes, with their snapshots, to a tenant."),
         &options.verb("release", "Take volumes, with their snapshots, from their tenant.")}) {
-    changing->arguments("VOLUME", v.volumes, "Names of volumes or snapshots.")
+    remote.changing(*changing)
+        .arguments("VOLUME", v.volumes, "Names of volumes or snapshots.")
         .flag("--keep-access", v.keep_access,
               "Continue although a host of the former tenant uses the volume.")
         .flag("--merge", v.merge, "Join a virtual machine of the new owner that has the same tags.")

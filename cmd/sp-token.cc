@@ -75,23 +75,27 @@ int main(int argc, char** argv) {
     return usage_unless((v.role == "host") != v.host.empty(),
                         "give --host NODE with the role host, and with no other role");
   });
-  creating.run([&] { return cli::create_token(remote, v); });
+  remote.creating(creating).run([&] { return cli::create_token(remote, v); });
 
   auto& updating = verb("update", "Change the settings of a token.");
   add_settings(updating, v);
-  updating.flag("--force", v.force, force_help).run([&] { return cli::update_token(remote, v); });
+  remote.changing(updating).flag("--force", v.force, force_help).run([&] {
+    return cli::update_token(remote, v);
+  });
 
   auto& rotating = verb("rotate", "Give a token a new secret, and print it once.");
   rotating.duration("--grace", v.grace, "How long the old secret stays valid (default 1d).");
   add_output(rotating, v);
-  rotating.run([&] { return cli::rotate_token(remote, v); });
+  remote.changing(rotating).run([&] { return cli::rotate_token(remote, v); });
 
   auto& revoking = verb("revoke", "End a token permanently.");
-  v.confirmation.add(revoking, v.name);
+  v.confirmation.add(revoking, remote, v.name);
   revoking.flag("--old", v.old, "End only the secret from before the last rotation.");
   revoking.flag("--force", v.force, force_help).run([&] { return cli::revoke_token(remote, v); });
 
-  options.verb("resume", "Accept tokens again that a rebuild of the state has suspended.")
+  remote
+      .changing(
+          options.verb("resume", "Accept tokens again that a rebuild of the state has suspended."))
       .optional_arguments("NAME", v.names, "Names of the tokens.")
       .flag("--all", v.all, "Resume all suspended tokens.")
       .check([&] { return usage_unless(v.all == v.names.empty(), "give either names or --all"); })

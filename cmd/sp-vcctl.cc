@@ -19,6 +19,7 @@ int main(int argc, char** argv) {
   const char* const entity = "A virtual machine, such as cvm=UUID, or a volume.";
   const auto verb = [&](const char* name, const char* help, auto work) -> cli::Options& {
     return options.verb(name, help).run([&, work] {
+      remote.dry_run = v.dry_run;
       const Status status = work(cluster, v);
       const bool lists_all =
           v.entity.empty() && (options.chosen() == "status" || options.chosen() == "plan");

@@ -27,7 +27,6 @@ struct Values {
   cli::SpaceValues space;
   cli::PlaceValues place;
   cli::TrashValues trash;
-  bool exist_ok = false;
 
   std::string call(const char* name_of_call) const {
     return std::string(name_of_call) + "/" + api::path_part(name);
@@ -43,8 +42,7 @@ int create(cli::Remote& remote, const Values& v) {
     request.cluster = "any";
     remote.set_member("");
   }
-  return remote.everywhere().create(request, fmt::format("volume {} created", v.name),
-                                    v.call("Volume"), v.exist_ok);
+  return remote.everywhere().change(request, fmt::format("volume {} created", v.name));
 }
 
 int update(cli::Remote& remote, const Values& v) {
@@ -92,8 +90,7 @@ int main(int argc, char** argv) {
   creating.room("--size", v.create.size,
                 "Size, such as 10G (default: the size of the template or snapshot).");
   v.options.add(creating);
-  creating.flag("--exist-ok", v.exist_ok,
-                "Succeed if the volume already exists with these settings.");
+  remote.creating(creating);
   creating.check([&]() -> Status {
     if (!v.create.placement.template_name.empty() || !v.create.parent.empty()) return {};
     return Error(Code::invalid, "give --template, or --snapshot to make it of one");
@@ -101,17 +98,18 @@ int main(int argc, char** argv) {
   creating.run([&] { return create(remote, v); });
   cli::add_place_verbs(options, remote, v.place);
   auto& renaming = verb("rename", "Rename a volume.").argument("NEW", v.name_new, "New name.");
-  renaming.run([&] {
+  remote.changing(renaming).run([&] {
     return remote.everywhere().change(api::VolumeUpdate{.volume = v.name, .rename = v.name_new},
                                       fmt::format("volume {} is now {}", v.name, v.name_new));
   });
   auto& updating = verb("update", "Change the I/O limits and tags of a volume.");
   v.options.add(updating);
-  updating.run([&] { return update(remote, v); });
+  remote.changing(updating).run([&] { return update(remote, v); });
   auto& freezing = verb("freeze", "Turn a detached volume into a snapshot of the same name.");
   freezing.duration("--delete-after", v.delete_after,
                     "Delete the snapshot automatically after this time (default: never).");
-  freezing.run([&] { return cli::freeze_volume(remote.everywhere(), v.name, v.delete_after); });
+  remote.changing(freezing).run(
+      [&] { return cli::freeze_volume(remote.everywhere(), v.name, v.delete_after); });
   cli::add_volume_trash(options, remote, v.trash);
   replicate::ImageValues images;
   replicate::add_image_verbs(options, remote, images);

@@ -19,9 +19,9 @@ sp-volume create data --size 16M --template demo >/dev/null
 sp-attach data --client 2 --timeout 20s >/dev/null
 
 expect 3 "to 2: name that" sp-attach data --detach
-expect 5 "attached to client 2" sp-volume delete data --dry-run
+expect 5 "attached at client 2" sp-volume delete data --dry-run
 sp-snap create data@dry >/dev/null
-expect 5 "attached to client 2" sp-snap rollback data data@dry --dry-run
+expect 5 "attached at client 2" sp-snap rollback data data@dry --dry-run
 sp-snap delete data@dry --yes >/dev/null
 sp-snap purge data@dry --dry-run >/dev/null
 sp-snap purge data@dry --yes >/dev/null
@@ -32,10 +32,9 @@ expect 2 "begins with a dot" sp-volume create .other --size 16M --template demo
 expect 2 "sp-snap(8)" sp-volume delete data@one --yes
 expect 2 "number with" sp-snap create data --delete-after 3
 
-# What is there already, for a script that repeats itself; and what two copies of two mean.
-expect 0 "" sp-volume create data --size 16M --template demo --exist-ok
-expect 1 "size is" sp-volume create data --size 32M --template demo --exist-ok
-expect 1 "exists already" sp-volume create data --size 16M --template demo
+. "$root/tests/system/repeated_commands.sh"
+
+# What two copies of two mean.
 expect 0 "while a server is stopped" sp-template create two --place-all demo --copies 2
 
 # One copy of three is a warning, but none that an upgrade waits for. While it is acknowledged it is a note.

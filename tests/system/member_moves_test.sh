@@ -148,7 +148,7 @@ for ((i = 2; i < count; ++i)); do join_member "$i"; done
 
 echo "== refusals change nothing"
 refused 5 "no template 'fast'" at 0 sp-volume move root --to demo --template fast
-refused 5 "in 'm1' already" at 0 sp-volume move root --to m1
+refused 0 "in 'm1' already" at 0 sp-volume move root --to m1
 refused 2 "no active member 'x'" at 0 sp-volume move root --to x
 [[ $(at 0 sp-volume move data --to demo --dry-run) == "would do: move root, data with $snapshots snapshots"* ]] || fail "the dry run does not name the machine"
 same "$(at 0 sp-volume moving --json)" "[]"

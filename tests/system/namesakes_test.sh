@@ -52,7 +52,7 @@ at 2 sp-attach lent >/dev/null
 cluster 2 kill all >/dev/null
 refused 3 "but to 1 of member" at 0 sp-attach single --detach --force --client 1
 refused 7 "lacks the volumes of other members" at 0 sp-attach --list
-refused 5 "detach it first" at 0 sp-volume delete single --dry-run
+refused 5 "is attached at client" at 0 sp-volume delete single --dry-run
 guest=$(at 0 sp-attach --list --in demo --json | jq '.[0].client')
 says "lent detached" at 0 sp-attach lent --detach --force --client "$guest"
 says "another member may have" at 0 sp-volume import hidden "$dir/image" --template demo

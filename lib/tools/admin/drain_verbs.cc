@@ -51,7 +51,7 @@ void add_drain_verb(Options& options, Remote& remote, DrainValues& v) {
     auto number = parse_number(v.disk, limits::disks_max - 1);
     return number.ok() ? Status() : std::move(number).error().with("DISK");
   });
-  draining.run([&remote, &v, wait] {
+  remote.changing(draining).run([&remote, &v, wait] {
     const int code = drain(remote, v);
     return *wait && code == exit_done ? await_drain(remote, v.disk) : code;
   });

@@ -66,8 +66,9 @@ int show_or_set_healing(Remote& remote, const HealingValues& v) {
 }  // namespace
 
 void add_healing_verb(Options& options, Remote& remote, HealingValues& v) {
-  options
-      .verb("healing", "Show the settings and the state of self-healing, or change the settings.")
+  remote
+      .changing(options.verb(
+          "healing", "Show the settings and the state of self-healing, or change the settings."))
       .choice("--heal", {"on", "off"}, v.heal,
               "Whether the cluster rebuilds the copies of disks that stay down (default: on).")
       .duration("--after", v.after,

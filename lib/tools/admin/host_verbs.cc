@@ -91,24 +91,6 @@ Result<api::Value> rotate_host_key(Remote& remote, const HostValues& values) {
 }
 
 int remove_client_host(Remote& remote, const HostValues& values) {
-  if (values.confirmation.dry_run) {
-    const auto row = remote.get(call_on_host("SpHostDescribe", values));
-    const int64_t attached = row.ok() ? (*row)["attached"].integer_or_zero() : 0;
-    if (attached != 0 && !values.force)
-      return remote.failed(
-          Error(Code::refused,
-                fmt::format("host {} has volumes attached; detach them first, or use --force",
-                            values.host)));
-    const bool uses_others = row.ok() && (*row)["usesOtherMembers"].boolean_or_false();
-    if (uses_others && !values.force)
-      return remote.failed(
-          Error(Code::refused, fmt::format("host {} may have volumes of other members attached; "
-                                           "detach them and wait 10 minutes, or use --force",
-                                           values.host)));
-    return remote.told(
-        row, fmt::format("host {} would be removed, with {} attachments{}", values.host, attached,
-                         uses_others ? " here and all those in other members" : ""));
-  }
   return remote.change(api::SpHostRemove{values.host, values.force},
                        fmt::format("host {} removed", values.host));
 }
@@ -129,7 +111,7 @@ void add_host_verbs(Options& options, Remote& remote, HostValues& values) {
         return remote.show("SpHostDescribe/" + api::path_part(values.host), host_columns);
       });
 
-  options.verb("add", "Add a host, and print the secret ticket that admits it.")
+  remote.creating(options.verb("add", "Add a host, and print the secret ticket that admits it."))
       .argument("NAME", values.host, "Name of the host.")
       .number("--id", map::host_number_first, map::host_number_last, values.number,
               "Client number of the host, 1024 to 3007. Default: the highest free number.")
@@ -137,7 +119,7 @@ void add_host_verbs(Options& options, Remote& remote, HostValues& values) {
       .duration("--for", values.valid_for, validity_help)
       .run([&, exit_code_of] { return exit_code_of(add_client_host(remote, values)); });
 
-  options.verb("room", "Set the room of a host, from which the host then reads.")
+  remote.changing(options.verb("room", "Set the room of a host, from which the host then reads."))
       .argument("HOST", values.host, host_help)
       .argument("ROOM", values.room, "Name of the room, or - for neither room.")
       .run([&] { return set_room_of_host(remote, values); });
@@ -166,7 +148,7 @@ void add_host_verbs(Options& options, Remote& remote, HostValues& values) {
   removing.argument("HOST", values.host, host_help)
       .flag("--force", values.force,
             "Detach the host's volumes by force. Programs that use them get errors.");
-  values.confirmation.add(removing, values.host);
+  values.confirmation.add(removing, remote, values.host);
   removing.run([&] { return remove_client_host(remote, values); });
 }
 

@@ -76,14 +76,12 @@ Result<api::Value> rotate_keys(Remote& remote, const KeyValues& values) {
 }
 
 int revoke_node(Remote& remote, const KeyValues& values) {
-  const auto answer = remote.send(api::SpNodeRevoke{
-      .node = values.node, .force = values.force, .dry_run = values.confirmation.dry_run});
+  const auto answer = remote.send(api::SpNodeRevoke{.node = values.node, .force = values.force});
   if (answer.ok() && !(*answer)["nodeKeysRequired"].boolean_or_false())
     fmt::print(stderr,
                "sp-node: with the cluster key, that host can still pose as another node. "
                "Run 'sp-security require wire'\n");
-  return remote.told(answer, fmt::format("node {} {}revoked", values.node,
-                                         values.confirmation.dry_run ? "would be " : ""));
+  return remote.told(answer, fmt::format("node {} revoked", values.node));
 }
 
 Status invite_node(Remote& remote, const KeyValues& values) {
@@ -125,7 +123,7 @@ void add_key_verbs(Options& options, Remote& remote, KeyValues& values) {
                           : remote.list("SpNodeKeys", key_columns);
       });
 
-  options.verb("roles", "Set which kinds of service a node may run.")
+  remote.changing(options.verb("roles", "Set which kinds of service a node may run."))
       .argument("NODE", values.node, node_help)
       .arguments("ROLE", values.roles, "voter, server, mgmt, target, client or all.")
       .check(check_roles)
@@ -150,7 +148,7 @@ void add_key_verbs(Options& options, Remote& remote, KeyValues& values) {
   Options& revoking = options.verb("revoke", "Shut a node out of the cluster immediately.");
   revoking.argument("NODE", values.node, node_help)
       .flag("--force", values.force, "Revoke the node even if volumes will wait for its disks.");
-  values.confirmation.add(revoking, values.node);
+  values.confirmation.add(revoking, remote, values.node);
   revoking.run([&] { return revoke_node(remote, values); });
 
   options.verb("invite", "Print a secret ticket that admits one host as this node.")

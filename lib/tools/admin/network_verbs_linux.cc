@@ -194,7 +194,9 @@ void add_network_verbs(Options& options, Remote& remote, NetworkValues& values) 
       .optional_argument("NODE", values.node,
                          "Number or name of a node: list the details of its ways.")
       .run([&remote, &values] { return show_networks(remote, values.node); });
-  options.verb("drain-network", "Move all traffic away from a network, before work on its switch.")
+  remote
+      .changing(options.verb("drain-network",
+                             "Move all traffic away from a network, before work on its switch."))
       .argument("NETWORK", values.network, "Number of the network, 1 to 4.")
       .flag("--end", values.end, "Use the network again.")
       .check([&values]() -> Status {

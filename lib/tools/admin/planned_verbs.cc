@@ -94,7 +94,7 @@ void add_planned_verbs(Options& options, Remote& remote, PlannedValues& v) {
       return Error(Code::invalid, "give --for with a time, or --end when it is over");
     return {};
   });
-  working.run([&remote, &v] { return maintain(remote, v); });
+  remote.changing(working).run([&remote, &v] { return maintain(remote, v); });
 }
 
 }  // namespace sp::cli

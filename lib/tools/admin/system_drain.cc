@@ -64,8 +64,8 @@ class Drain {
   void print_json(bool is_complete) const {
     if (!is_complete && moves_.empty()) return;
     api::Json json;
-    json.begin_object().put_boolean("dryRun", values_.dry_run);
-    json.put_boolean("complete", is_complete);
+    json.begin_object().put_boolean("dryRun", remote_.dry_run);
+    json.put_boolean("changed", !moves_.empty()).put_boolean("complete", is_complete);
     put_outcomes(json.key("moves"), moves_, "to");
     put_outcomes(json.key("staying"), staying_, "reason");
     put_names(json.key("exports"), exports_);
@@ -252,12 +252,12 @@ class Drain {
       Destination& destination = destinations_[turns[turn]];
       // A member of which a safeguard warns gets its turn after all others.
       const bool has_choice = count > 1 && turn < count;
-      auto begun = ask(id, is_snapshot, destination.name, values_.dry_run || has_choice);
+      auto begun = ask(id, is_snapshot, destination.name, remote_.dry_run || has_choice);
       if (has_choice && begun.ok() && !(*begun)["note"].is_null()) {
         turns.push_back(turn);
         continue;
       }
-      if (has_choice && begun.ok() && !values_.dry_run)
+      if (has_choice && begun.ok() && !remote_.dry_run)
         begun = ask(id, is_snapshot, destination.name, false);
       if (begun.ok() && (*begun)["isMoving"].boolean_or_false()) return {};
       if (begun.ok()) {
@@ -269,7 +269,7 @@ class Drain {
           leaving_.insert(other.text_or_empty());
           if (handled_.insert(other.text_or_empty()).second) names.push_back(other.text_or_empty());
         }
-        say(fmt::format("{} {} to '{}'", values_.dry_run ? "would do: move" : "moving",
+        say(fmt::format("{} {} to '{}'", remote_.dry_run ? "would do: move" : "moving",
                         fmt::join(names, ", "), destination.name));
         if (const std::string note = (*begun)["note"].text_or_empty(); !note.empty())
           fmt::print(stderr, "note: {}\n", note);

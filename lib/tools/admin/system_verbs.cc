@@ -39,8 +39,8 @@ Result<api::Value> read_document(const std::string& path, const char* what) {
                            bytes.empty() ? "is empty. Give" : "does not hold", what));
 }
 
-int tell_change(const Remote& remote, const Result<api::Value>& data, bool dry_run,
-                const char* would, const char* done) {
+int tell_change(const Remote& remote, const Result<api::Value>& data, const char* would,
+                const char* done) {
   if (!data.ok()) return remote.failed(data.error());
   const std::string name = (*data)["name"].text_or_empty();
   for (const api::Value& silent : (*data)["waitsFor"].elements())
@@ -48,7 +48,7 @@ int tell_change(const Remote& remote, const Result<api::Value>& data, bool dry_r
                "warning: '{}' does not answer. From this change until it answers or is forgotten, "
                "new names, and the names of volumes in other members, need --in\n",
                silent.text_or_empty());
-  if (dry_run) return remote.told(data, fmt::format("would do: {} '{}'", would, name));
+  if (remote.dry_run) return remote.told(data, fmt::format("{} '{}'", would, name));
   if (!(*data)["recorded"].boolean_or_false())
     fmt::print(stderr,
                "note: not all members have answered. The change is complete when they do: see "
@@ -106,8 +106,8 @@ int add_member(Remote& remote, const SystemValues& values) {
   const bool is_renewal = (*card)["membership"].text_or_empty() != std::string(16, '0');
   if (!is_renewal && !is_unreachable_member(*system, *card))
     remote.set_member((*system)["recorder"].text_or_empty());
-  const auto data = remote.call(api::SpSystemAdd{*card, if_given(values.as), values.dry_run});
-  if (!data.ok() || values.dry_run) return tell_change(remote, data, true, "add member", "");
+  const auto data = remote.call(api::SpSystemAdd{*card, if_given(values.as)});
+  if (!data.ok() || remote.dry_run) return tell_change(remote, data, "add member", "");
   fmt::print("{}\n", api::to_json((*data)["invitation"]));
   fmt::print(stderr, "{} member '{}'\n",
              is_renewal ? "renewed the addresses and keys of" : "invited",
@@ -118,7 +118,7 @@ int add_member(Remote& remote, const SystemValues& values) {
 int join_system(Remote& remote, const SystemValues& values) {
   const auto invitation = read_document(values.file, "the output of 'sp-system add'");
   if (!invitation.ok()) return remote.failed(invitation.error());
-  const auto data = remote.call(api::SpSystemJoin{*invitation, values.dry_run});
+  const auto data = remote.call(api::SpSystemJoin{*invitation});
   std::vector<std::string> others;
   for (const api::Value& member : (*invitation)["members"].elements()) {
     const std::string name = member["name"].text_or_empty();
@@ -127,13 +127,12 @@ int join_system(Remote& remote, const SystemValues& values) {
       others.push_back("'" + name + "'");
   }
   const std::string system = fmt::format("the system of {} as", fmt::join(others, ", "));
-  return tell_change(remote, data, values.dry_run, ("join " + system).c_str(),
-                     ("joined " + system).c_str());
+  return tell_change(remote, data, ("join " + system).c_str(), ("joined " + system).c_str());
 }
 
 int leave_system(Remote& remote, const SystemValues& values) {
-  const auto data = remote.call(api::SpSystemLeave{values.name, values.dry_run});
-  return tell_change(remote, data, values.dry_run, "remove member", "removed member");
+  const auto data = remote.call(api::SpSystemLeave{values.name});
+  return tell_change(remote, data, "remove member", "removed member");
 }
 
 int shadowed_names(Remote& remote, const SystemValues& values) {
@@ -144,10 +143,8 @@ int shadowed_names(Remote& remote, const SystemValues& values) {
 }
 
 int forget_member(Remote& remote, const SystemValues& values) {
-  const bool dry_run = values.confirmation.dry_run;
-  const auto data = remote.call(
-      api::SpSystemForget{.member = values.name, .force = values.force, .dry_run = dry_run});
-  return tell_change(remote, data, dry_run, "forget member", "forgot member");
+  const auto data = remote.call(api::SpSystemForget{.member = values.name, .force = values.force});
+  return tell_change(remote, data, "forget member", "forgot member");
 }
 
 }  // namespace sp::cli

@@ -9,7 +9,7 @@ namespace sp::cli {
 
 struct SystemValues {
   std::string file, name, as, to;
-  bool dry_run = false, force = false;
+  bool force = false;
   Confirmation confirmation;
   api::MemberMoveOptions accepted;
 };

@@ -135,10 +135,8 @@ int update_tenant(Remote& remote, const TenantValues& values) {
 }
 
 int delete_tenant(Remote& remote, const TenantValues& values) {
-  const std::string done = fmt::format("tenant {} deleted", values.name);
-  if (values.confirmation.dry_run)
-    return remote.told(find_tenant(remote, values.name), "would do: " + done);
-  return remote.change(api::SpTenantDelete{values.name, values.force}, done);
+  return remote.change(api::SpTenantDelete{values.name, values.force},
+                       fmt::format("tenant {} deleted", values.name));
 }
 
 int assign_volumes(Remote& remote, const TenantValues& values) {

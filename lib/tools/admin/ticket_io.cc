@@ -30,13 +30,18 @@ Result<Ticket> draw_ticket() {
   return ticket;
 }
 
-Status print_ticket(const Remote& remote, Ticket ticket, const api::Invitation& invitation) {
+Status print_ticket(const Remote& remote, Ticket ticket, const api::Value& answer) {
+  if (remote.dry_run || (remote.exist_ok && !has_changed(answer))) {
+    remote.told(answer, "a ticket is issued");
+    return {};
+  }
+  SP_TRY(const auto invitation, api::decode<api::Invitation>(answer));
   ticket.node = invitation.id;
   ticket.name = invitation.name;
   ticket.until_s = invitation.valid_until_s;
   SP_TRY(ticket.trust, wire::TrustList::parse(invitation.trust));
   if (remote.output.format == Format::json)
-    fmt::print("{{\"ticket\":{}}}\n", json_quoted(ticket.text()));
+    fmt::print("{{\"ticket\":{},\"changed\":true}}\n", json_quoted(ticket.text()));
   else
     fmt::print("{}", ticket.text());
   return {};

@@ -10,7 +10,9 @@
 namespace sp::cli {
 
 Result<Ticket> draw_ticket();  // has only its temporary key
-Status print_ticket(const Remote& remote, Ticket ticket, const api::Invitation& invitation);
+// `answer` is an api::Invitation. After a dry run, or if the host exists already, there is no
+// ticket.
+Status print_ticket(const Remote& remote, Ticket ticket, const api::Value& answer);
 
 // Creates a temporary key, and sends its public half with `request`.
 template <class Request>
@@ -18,8 +20,8 @@ Status print_new_ticket(Remote& remote, Request request, std::chrono::millisecon
   SP_TRY(const Ticket ticket, draw_ticket());
   request.public_key = crypto::KeyPair(ticket.seed).public_key().text();
   request.valid_s = valid_for / std::chrono::seconds(1);
-  SP_TRY(const api::Invitation invitation, remote.call(std::move(request)));
-  return print_ticket(remote, ticket, invitation);
+  SP_TRY(const api::Value answer, remote.send(std::move(request)));
+  return print_ticket(remote, ticket, answer);
 }
 
 Result<Ticket> read_ticket(const std::string& file);  // "-": standard input

@@ -49,32 +49,53 @@ Result<os::Fd> open_token_file(const std::string& path, const std::string& repla
 }
 
 // The file is opened first, because the cluster tells a secret only once.
-Status save_secret(Remote& remote, const AnyCall& call, const std::string& path,
-                   const std::string& replaced) {
+Result<api::Value> save_secret(Remote& remote, const AnyCall& call, const std::string& path,
+                               const std::string& replaced) {
   SP_TRY(const os::Fd file, open_token_file(path, replaced));
   SP_TRY(const api::Value answer, remote.send(call));
+  if (answer["token"].is_null()) return answer;
   const std::string line = answer["token"].text_or_empty() + "\n";
   if (::write(file.number(), line.data(), line.size()) != std::ssize(line) ||
       fsync(file.number()) != 0)
     return os::system_error("the new secret is lost, so replace the token: write " + replaced,
                             errno);
-  return {};
+  return answer;
+}
+
+// With --exist-ok, the file may be that of an earlier run. Then the token must exist too.
+int keep_token_file(Remote& remote, const AnyCall& call, const Error& file_exists) {
+  const bool is_dry_run = std::exchange(remote.dry_run, true);
+  auto answer = remote.send(call);
+  remote.dry_run = is_dry_run;
+  if (answer.ok() && has_changed(*answer)) return remote.failed(file_exists);
+  if (answer.ok() && !is_dry_run)
+    std::erase_if(*answer->object(), [](const auto& member) { return member.first == "dryRun"; });
+  return remote.told(answer, "");
 }
 
 int ask_for_secret(Remote& remote, const TokenValues& values, const AnyCall& call) {
   if (values.output.empty() || values.output == "-") {
     const auto answer = remote.send(call);
-    return remote.told(answer, answer.ok() ? (*answer)["token"].text_or_empty() : "");
+    if (!answer.ok() || remote.dry_run)
+      return remote.told(answer, fmt::format("token {} gets a secret", values.name));
+    return remote.told(answer, (*answer)["token"].text_or_empty());
   }
   const auto file = replicate::WholeFile::of(values.output, values.overwrite);
+  if (!file.ok() && remote.exist_ok && file.error().code() == Code::exists)
+    return keep_token_file(remote, call, file.error());
   if (!file.ok()) return remote.failed(file.error());
-  const Status saved = save_secret(remote, call, file->path(), values.output);
-  const Status named = file->end(saved.ok());
-  if (!saved.ok()) return remote.failed(saved.error());
+  const auto answer = save_secret(remote, call, file->path(), values.output);
+  const Status named = file->end(answer.ok() && !(*answer)["token"].is_null());
+  if (!answer.ok()) return remote.failed(answer.error());
   if (!named.ok()) return remote.failed(named.error());
+  if (!has_changed(*answer) && access(values.output.c_str(), F_OK) != 0)
+    return remote.failed(Error(
+        Code::exists, fmt::format("token '{0}' exists already, but {1} does not: 'sp-token rotate "
+                                  "{0} --output {1}' writes a new secret",
+                                  values.name, values.output)));
   api::Json told;
   told.begin_object().put_boolean("ok", true).put("name", values.name).put("file", values.output);
-  return remote.told(api::parse_json(told.end_object().take()),
+  return remote.told(Remote::with_outcome(*api::parse_json(told.end_object().take()), *answer),
                      fmt::format("token {} written to {}", values.name, values.output));
 }
 
@@ -173,8 +194,6 @@ int rotate_token(Remote& remote, const TokenValues& values) {
 int revoke_token(Remote& remote, const TokenValues& values) {
   const std::string done =
       fmt::format("{}token {} revoked", values.old ? "old secret of " : "", values.name);
-  if (values.confirmation.dry_run)
-    return remote.told(find_token(remote, values.name), "would do: " + done);
   return remote.change(
       api::SpTokenRevoke{.name = values.name, .old = values.old, .force = values.force}, done);
 }

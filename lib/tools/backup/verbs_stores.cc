@@ -14,10 +14,11 @@ namespace sp::backup {
 
 namespace {
 
-void print_done(const cli::Remote& remote, const Values& v, const char* what,
+void print_done(const cli::Remote& remote, const Values& v, const char* what, bool changes,
                 const std::string& remark = "") {
   if (remote.output.format == cli::Format::json)
-    fmt::print("{{\"store\":{},\"{}\":{}}}\n", cli::json_quoted(v.store), what, !v.dry_run);
+    fmt::print("{{\"store\":{},\"{}\":{},{}}}\n", cli::json_quoted(v.store), what, !v.dry_run,
+               cli::outcome_members(changes, v.dry_run));
   else
     fmt::print("store {} {}{}{}\n", v.store, v.dry_run ? "would be " : "", what, remark);
 }
@@ -81,6 +82,8 @@ Status set_store(cli::Remote& remote, const Values& v) {
       return Error(Code::refused, marked.error().message() + "; --yes writes the file again");
     const auto clusters = session.wait(stores::list_clusters(objects));
     if (!clusters.ok() && clusters.error().code() != Code::not_found) return clusters.error();
+    SP_TRY(const vcctl::Bucket stored, vcctl::Cluster(remote).read(care::stores_bucket));
+    const bool changes = !marked.ok() || stored.value(store.name) != care::text_of(store.section);
     if (!v.dry_run) {
       if (!marked.ok() || v.yes)
         SP_CHECK(session.wait(objects.put(stores::marker_name, stores::marker_text)));
@@ -88,7 +91,7 @@ Status set_store(cli::Remote& remote, const Values& v) {
       SP_CHECK(is_known ? session.wait(session.home().write_bucket(care::stores_bucket, section))
                         : replace_store(session, store.name, section.at(store.name)));
     }
-    print_done(remote, v, "set",
+    print_done(remote, v, "set", changes,
                !clusters.ok() || clusters->empty()
                    ? ": it is empty"
                    : fmt::format(": it has backups of cluster {}", fmt::join(*clusters, ", ")));
@@ -101,7 +104,7 @@ Status remove_store(cli::Remote& remote, const Values& v) {
   SP_CHECK(session.start(Session::Needs::cluster));
   sites::Home& home = session.home();
   if (!v.dry_run) SP_CHECK(replace_store(session, v.store, ""));
-  print_done(remote, v, "removed");
+  print_done(remote, v, "removed", true);
   const auto config = session.wait(home.read_policies());
   if (!config.ok()) return {};
   for (const auto& [name, policy] : config->policies)

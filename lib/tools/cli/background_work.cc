@@ -38,6 +38,7 @@ std::string time_left_text(uint64_t seconds) {
 }
 
 int follow_work(Remote& remote, const std::string& closing, const std::function<WorkLeft()>& look) {
+  if (remote.dry_run) return exit_done;
   std::fflush(stdout);
   WorkLeft left = look();
   for (; left.ok() && left->has_value(); left = look()) {

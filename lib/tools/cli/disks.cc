@@ -25,7 +25,8 @@ int change_disks(Remote& remote, const std::string& call, const std::vector<std:
     const auto answer = remote.send(plain_post(call, disk));
     if (!answer.ok()) return remote.failed(Error(answer.error()).with("disk " + disk));
     answers += (answers.empty() ? "" : ",") + api::to_json(*answer);
-    if (remote.output.format != Format::json) fmt::print("disk {}: {}\n", disk, done);
+    if (remote.output.format != Format::json)
+      fmt::print("{}disk {}: {}\n", remote.dry_run ? "would do: " : "", disk, done);
   }
   if (remote.output.format == Format::json) fmt::print("[{}]\n", answers);
   return exit_done;

@@ -150,27 +150,14 @@ Error without_element_number(const Error& error) {
   return Error(error.code(), is_named ? rest : name + ": " + rest).because(error.reason());
 }
 
-// `describe`: "Volume/~ID" or "Snapshot/~ID".
-bool is_id_in_trash(Remote& remote, const std::string& describe) {
-  const auto deleted = remote.get("SpVolumesDeleted");
-  return deleted.ok() && std::ranges::any_of(deleted->elements(), [&](const api::Value& row) {
-           const std::string kind = row["snapshot"].boolean_or_false() ? "Snapshot/" : "Volume/";
-           return describe == kind + api::path_part("~" + row["globalId"].text_or_empty());
-         });
-}
-
 }  // namespace
 
-Status check_same(const api::Value& asked, const api::Value& there) {
-  for (const auto& [key, value] : asked.members()) {
-    const api::Value& same = there[key].is_null() ? there[key + "Name"] : there[key];
-    const std::string wanted = value.text_or_empty(), is = same.text_or_empty();
-    if (key == "cluster" && wanted == "any") continue;
-    if (!wanted.empty() && !wanted.starts_with('~') && !same.is_null() && wanted != is)
-      return Error(Code::exists,
-                   fmt::format("it exists already, and {} is '{}', not '{}'", key, is, wanted));
-  }
-  return {};
+bool has_changed(const api::Value& answer) {
+  return answer["changed"].is_null() || answer["changed"].boolean_or_false();
+}
+
+std::string outcome_members(bool changed, bool is_dry_run) {
+  return fmt::format(R"("changed":{}{})", changed, is_dry_run ? R"(,"dryRun":true)" : "");
 }
 
 AnyCall plain_post(std::string name) { return api::EncodedCall{std::move(name), true}; }
@@ -179,15 +166,14 @@ AnyCall plain_post(const std::string& name, const std::string& argument) {
   return plain_post(name + "/" + api::path_part(argument));
 }
 
-void Confirmation::add(Options& verb, const std::string& name) {
+void Confirmation::add(Options& verb, Remote& remote, const std::string& name) {
   verb.optional_argument("AGAIN", repeated, "The same name or number again, as confirmation.");
   verb.flag("--yes", yes, "Confirm without repeating the name or number.");
-  verb.flag("--dry-run", dry_run, "Print what would be done, and change nothing.");
-  verb.check([this, &name]() -> Status {
+  remote.changing(verb).check([this, &remote, &name]() -> Status {
     if (!repeated.empty() && repeated != name)
       return Error(Code::invalid,
                    fmt::format("'{}' and '{}' differ: nothing was done", name, repeated));
-    if (repeated.empty() && !yes && !dry_run)
+    if (repeated.empty() && !yes && !remote.dry_run)
       return Error(Code::invalid, fmt::format("repeat '{}' as confirmation, or give --yes", name));
     return {};
   });
@@ -214,6 +200,15 @@ Remote::Remote(Options& options, Reach reach) : options_(options) {
     return {};
   });
   output.add(options);
+}
+
+Options& Remote::changing(Options& verb) {
+  return verb.flag("--dry-run", dry_run, "Let the cluster check the change, and change nothing.");
+}
+
+Options& Remote::creating(Options& verb) {
+  return changing(verb).flag("--exist-ok", exist_ok,
+                             "Succeed if it already exists with the given settings.");
 }
 
 std::chrono::milliseconds Remote::patience() const {
@@ -306,13 +301,6 @@ Result<api::Value> Remote::attachments(Status* lack) {
   return get("SpAttachmentsList");
 }
 
-Result<api::Value> Remote::attachments_of_owner(const api::Value& row) {
-  Status lack;
-  auto all = attachments(&lack);
-  if (lack.ok()) return all;
-  return get("RemoteCommand/~" + row["clusterId"].text_or_empty() + "/SpAttachmentsList");
-}
-
 std::string Remote::routed(const std::string& call) const {
   const bool is_about_volumes =
       call.starts_with("Volume") || call.starts_with("Snapshot") || call.starts_with("SpVolume");
@@ -360,9 +348,14 @@ Result<api::Value> Remote::send(const AnyCall& call) {
   AnyCall prefixed = call;
   prefixed.path =
       call.is_post && has_turned_by_name_ ? "MultiCluster/" + call.path : routed(call.path);
+  const std::string mode = std::string(dry_run ? "DryRun/" : "") + (exist_ok ? "ExistOk/" : "");
+  if (call.is_post) prefixed.path.insert(prefixed.path.size() - call.path.size(), mode);
   auto answer = client->send(prefixed);
-  if (!answer.ok()) return without_element_number(answer.error());
-  return answer;
+  if (answer.ok()) return answer;
+  if (answer.error().reason() == Reason::no_such_call && call.is_post && !mode.empty())
+    return Error(answer.error())
+        .with("--dry-run and --exist-ok need a management service of this version");
+  return without_element_number(answer.error());
 }
 
 Result<api::Value> Remote::get(const std::string& call, const std::vector<std::string>& members) {
@@ -494,6 +487,10 @@ int Remote::told(const Result<api::Value>& data, const std::string& done) const 
   if (!data.ok()) return failed(data.error());
   if (output.format == Format::json)
     print_line(api::to_json(*data));
+  else if (exist_ok && !has_changed(*data))
+    print_line("exists already, as asked for");
+  else if (dry_run)
+    print_line(has_changed(*data) ? "would do: " + done : "nothing would change");
   else
     print_line(done);
   if (const std::string note = (*data)["note"].text_or_empty(); !note.empty())
@@ -501,21 +498,15 @@ int Remote::told(const Result<api::Value>& data, const std::string& done) const 
   return exit_done;
 }
 
-int Remote::create(const AnyCall& call, const std::string& done, const std::string& describe,
-                   bool exist_ok) {
-  const auto made = send(call);
-  if (made.ok() || !exist_ok || made.error().code() != Code::exists) return told(made, done);
-  return told(same_as(describe, call.json, made.error()), "exists already, as asked for");
-}
-
-Result<api::Value> Remote::same_as(const std::string& describe, const std::string& json,
-                                   const Error& exists) {
-  auto row = get(describe);
-  const auto asked = api::parse_json(json);
-  if (!row.ok() || !asked.ok()) return exists;  // something else has the name
-  const auto found = objects_in(*row);
-  if (!found.empty()) SP_CHECK(check_same(*asked, *found.front()));
-  return row;
+api::Value Remote::with_outcome(api::Value shown, const api::Value& answer) {
+  if (shown.array() != nullptr)
+    for (api::Value& row : *shown.array()) row = with_outcome(std::move(row), answer);
+  if (shown.object() == nullptr) return shown;
+  for (const std::string key : {"changed", "dryRun"}) {
+    std::erase_if(*shown.object(), [&key](const auto& member) { return member.first == key; });
+    if (!answer[key].is_null()) shown.object()->emplace_back(key, answer[key]);
+  }
+  return shown;
 }
 
 void Remote::set_timeout(std::chrono::milliseconds length) {
@@ -529,33 +520,6 @@ Status Remote::remove_leftover(const std::string& volume) {
   if (gone.ok()) return {};
   if (gone.error().code() != Code::not_authorised) return gone.error();
   return checked(send(api::VolumeDelete{volume}));
-}
-
-int Remote::destroy(const Confirmation& confirmation, const std::string& describe,
-                    const AnyCall& call, const std::string& what) {
-  if (!confirmation.dry_run) return change(call, what);
-  const auto there = get(describe);
-  if (!there.ok() && there.error().code() == Code::not_found && confirmation.now &&
-      is_id_in_trash(*this, describe)) {
-    print_line("would do: " + what);
-    return exit_done;
-  }
-  if (!there.ok()) return failed(there.error());
-  const auto found = objects_in(*there);
-  const std::string id = found.empty() ? "" : (*found.front())["globalId"].text_or_empty();
-  const auto attached =
-      id.empty() ? Result<api::Value>(api::Value()) : attachments_of_owner(*found.front());
-  if (!attached.ok()) return failed(attached.error());
-  for (const api::Value& row : attached->elements()) {
-    if (row["globalId"].text_or_empty() != id || row["state"].text_or_empty() == "gone") continue;
-    const std::string how =
-        row["export"].is_null()
-            ? fmt::format("attached to client {}; detach it first", row["client"].text_or_empty())
-            : row["export"].text_or_empty() + "; end that first";
-    return failed(Error(Code::refused, row["volume"].text_or_empty() + " is " + how));
-  }
-  print_line("would do: " + what);
-  return exit_done;
 }
 
 Status checked_name(api::NameKind kind, const std::string& name) {

@@ -21,13 +21,15 @@
 
 namespace sp::cli {
 
+class Remote;
+
 // Repeating the name, --yes, --dry-run: for verbs that destroy.
 struct Confirmation {
   std::string repeated;
-  bool yes = false, dry_run = false;
+  bool yes = false;
   bool now = false;  // for good, where it could be had back
   // `name` is what the verb destroys.
-  void add(Options& verb, const std::string& name);
+  void add(Options& verb, Remote& remote, const std::string& name);
 };
 
 // Any request of api/calls converts to this, so the methods that take one need not be templates.
@@ -48,6 +50,10 @@ class Remote {
   // With `any_member` the command has --in, which sends its calls to another member of the system.
   enum class Reach { any_member, own_cluster };
   explicit Remote(Options& options, Reach reach = Reach::any_member);
+  // Gives the verb --dry-run. Each change that it sends is then only checked by the cluster, and
+  // the answer has no members of its own (sp-api(7), "Repeating and checking changes").
+  Options& changing(Options& verb);
+  Options& creating(Options& verb);                                 // also --exist-ok
   void set_member(std::string name) { member_ = std::move(name); }  // as --in does
   // From now on, calls about volumes and snapshots find them in any member of the system, unless
   // --in is given. Not for a verb that uses the servers, because serials differ between members.
@@ -93,13 +99,9 @@ class Remote {
   int show(const std::string& call, const char* columns);
   // Proposes a change and prints `done` when it is confirmed (with --json: the answer).
   int change(const AnyCall& call, const std::string& done);
-  // change() that makes what `describe` (a GET) then shows. `exist_ok`: it may be there already,
-  // as it is asked for: after an answer that was lost a script repeats it.
-  int create(const AnyCall& call, const std::string& done, const std::string& describe,
-             bool exist_ok);
-  // Asks `describe` (a GET) first; prints what would be done with --dry-run and stops there.
-  int destroy(const Confirmation& confirmation, const std::string& describe, const AnyCall& call,
-              const std::string& what);
+  // For --json of a verb that prints something else than the answer: the object `shown`, or each
+  // object of that list, with the members "changed" and "dryRun" of `answer`.
+  static api::Value with_outcome(api::Value shown, const api::Value& answer);
 
   // For good: nobody wants it back. What was not asked for by name, as half an import.
   Status remove_leftover(const std::string& volume);
@@ -114,15 +116,13 @@ class Remote {
   Result<api::Value> send(const AnyCall& call);
   // `members`: as of api::Client::get.
   Result<api::Value> get(const std::string& call, const std::vector<std::string>& members = {});
-  // What `describe` shows, if it is as `json` asks for; else Code::exists.
-  Result<api::Value> same_as(const std::string& describe, const std::string& json,
-                             const Error& exists);
   int told(const Result<api::Value>& data, const std::string& done) const;  // as change() ends
   int failed(const Error& error) const;
   Result<Config> config() const;  // fails as check_own_cluster() does
   Result<NodeConfig> own(const Config& config) const { return cluster_.own(config); }
   const ClusterOptions& cluster_options() const { return cluster_; }
 
+  bool dry_run = false, exist_ok = false;
   OutputOptions output;
   std::chrono::milliseconds timeout{60'000};
   void set_timeout(std::chrono::milliseconds length);  // also after the first call
@@ -133,8 +133,6 @@ class Remote {
  private:
   Result<api::Client*> client();
   bool is_ambiguous(const Result<api::Value>& found) const;
-  // Has at least those of this volume or snapshot, also while a third member is down.
-  Result<api::Value> attachments_of_owner(const api::Value& row);
   std::string routed(const std::string& call) const;
 
   Options& options_;
@@ -146,9 +144,10 @@ class Remote {
   std::optional<api::Client> client_;
 };
 
-// Code::exists for what a request asks for and `there` does not have; what that does not show is
-// not compared.
-Status check_same(const api::Value& asked, const api::Value& there);
+// Whether a change has changed anything. A service of version 0.4.0 does not say so.
+bool has_changed(const api::Value& answer);
+// The same members as JSON text without braces, for a verb that finds this out by itself.
+std::string outcome_members(bool changed, bool is_dry_run);
 
 // A new size, or "+SIZE" to grow by.
 struct SizeChange {

@@ -17,7 +17,8 @@ std::string call_of(const char* call, const std::string& name) {
 }
 
 // A hold keeps retention away from a whole point, but each snapshot expires by its own date.
-Status clear_dates_of_point(Remote& remote, const api::Value& snapshot) {
+// `outcome` is the answer for the first snapshot, and learns of these changes.
+Status clear_dates_of_point(Remote& remote, const api::Value& snapshot, api::Value& outcome) {
   remote.turn_to_owner(snapshot);
   SP_TRY(const api::Value rows,
          remote.get("SnapshotsList", {"globalId", "tags", "targetDeleteDate", "bound"}));
@@ -31,11 +32,13 @@ Status clear_dates_of_point(Remote& remote, const api::Value& snapshot) {
   const auto expires = [](const api::Value& row) {
     return !row["targetDeleteDate"].is_null() || row["bound"].boolean_or_false();
   };
-  for (const api::Value& row : rows.elements())
-    if (expires(row) && is_of_point(row) &&
-        row["globalId"].text_or_empty() != snapshot["globalId"].text_or_empty())
-      SP_CHECK(remote.send(api::SnapshotUpdate{.snapshot = "~" + row["globalId"].text_or_empty(),
-                                               .expiry = {.after_s = 0}}));
+  for (const api::Value& row : rows.elements()) {
+    const std::string id = row["globalId"].text_or_empty();
+    if (!expires(row) || !is_of_point(row) || id == snapshot["globalId"].text_or_empty()) continue;
+    SP_TRY(const api::Value answer,
+           remote.send(api::SnapshotUpdate{.snapshot = "~" + id, .expiry = {.after_s = 0}}));
+    outcome = Remote::with_outcome(std::move(outcome), answer);
+  }
   return {};
 }
 
@@ -105,17 +108,17 @@ int freeze_volume(Remote& remote, const std::string& volume,
 int take_snapshots(Remote& remote, const std::vector<std::string>& targets,
                    const SnapshotOptions& options) {
   const auto data = remote.send(group_snapshot(targets, options));
-  return data.ok() ? remote.print((*data)["snapshots"], columns::snapshots_taken)
-                   : remote.failed(data.error());
+  if (!data.ok() || remote.dry_run)
+    return remote.told(data, fmt::format("snapshot of {} taken", fmt::join(targets, ", ")));
+  return remote.print(Remote::with_outcome((*data)["snapshots"], *data), columns::snapshots_taken);
 }
 
 int delete_snapshots(Remote& remote, const std::vector<std::string>& names,
                      const Confirmation& confirmation) {
   int code = exit_done;
   for (const auto& name : names) {
-    const int one = remote.everywhere().destroy(confirmation, call_of("Snapshot", name),
-                                                api::SnapshotDelete{name, confirmation.now},
-                                                fmt::format("snapshot {} deleted", name));
+    const int one = remote.everywhere().change(api::SnapshotDelete{name, confirmation.now},
+                                               fmt::format("snapshot {} deleted", name));
     if (code == exit_done) code = one;
   }
   return code;
@@ -135,26 +138,14 @@ int keep_snapshot(Remote& remote, const std::string& name, const Stay& stay) {
   const bool holds = keeps_point && tags[care::tag::hold].is_null();
   if (holds) request.tags[care::tag::hold] = "kept";
   // The hold comes first: a point without dates and without a hold is open to retention.
-  const auto kept = remote.send(request);
+  auto kept = remote.send(request);
   if (kept.ok() && keeps_point) {
-    const Status cleared = clear_dates_of_point(remote, there->elements().at(0));
+    const Status cleared = clear_dates_of_point(remote, there->elements().at(0), *kept);
     if (!cleared.ok()) return remote.failed(cleared.error());
   }
   return remote.told(kept,
                      fmt::format("snapshot {} is kept{}{}", name, until,
                                  holds ? "; its point is held until 'sp-vcctl release'" : ""));
-}
-
-int roll_back(Remote& remote, const std::string& volume, const std::string& snapshot,
-              bool dry_run) {
-  const std::string what = fmt::format("volume {} is as in snapshot {}", volume, snapshot);
-  if (dry_run) {
-    // Both are looked up, so that a wrong name shows before it counts.
-    const auto there = remote.get(call_of("Snapshot", snapshot));
-    if (!there.ok()) return remote.failed(there.error());
-  }
-  return remote.destroy({.dry_run = dry_run}, call_of("Volume", volume),
-                        api::VolumeRevert{volume, snapshot}, what);
 }
 
 }  // namespace sp::cli

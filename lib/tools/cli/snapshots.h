@@ -43,6 +43,5 @@ int freeze_volume(Remote& remote, const std::string& volume,
                   std::chrono::milliseconds delete_after);
 // Instead of what was said when it was taken.
 int keep_snapshot(Remote& remote, const std::string& name, const Stay& stay);
-int roll_back(Remote& remote, const std::string& volume, const std::string& snapshot, bool dry_run);
 
 }  // namespace sp::cli

@@ -139,10 +139,11 @@ Status set(vcctl::Cluster& cluster, const Values& v) {
 Status set_plan(vcctl::Cluster& cluster, const Values& v, const std::string& text) {
   SP_TRY(const sites::DrPlan plan, sites::parse_plan(v.plan, text, v.file));
   SP_CHECK(check_vm_interface(cluster, plan));
+  bool differs = true;
   const auto work = [&]() -> Status {
     SP_TRY(const vcctl::Bucket bucket, cluster.read(sites::dr_bucket));
     care::Tags changes = {{"plan." + v.plan, text}}, after = bucket.pairs;
-    after["plan." + v.plan] = text;
+    differs = std::exchange(after["plan." + v.plan], text) != text;
     const auto before = sites::ledger_of(bucket.pairs, v.plan);
     if (before.ok() && before->plan.sites != plan.sites)
       return Error(Code::refused,
@@ -165,7 +166,7 @@ Status set_plan(vcctl::Cluster& cluster, const Values& v, const std::string& tex
   };
   SP_CHECK(v.dry_run ? work() : cluster.locked(work, "dr-lock." + v.plan));
   if (cluster.remote().output.format == cli::Format::json)
-    fmt::print("{{\"stored\":{}}}\n", !v.dry_run);
+    fmt::print("{{\"stored\":{},{}}}\n", !v.dry_run, cli::outcome_members(differs, v.dry_run));
   else
     fmt::print("{}plan {} stored\n", v.dry_run ? "would do: " : "", v.plan);
   return {};
@@ -195,7 +196,7 @@ Status remove(vcctl::Cluster& cluster, const Values& v) {
     SP_CHECK(remove_gates(cluster, v.plan));  // those that a talk has set meanwhile
   }
   if (cluster.remote().output.format == cli::Format::json)
-    fmt::print("{{\"removed\":{}}}\n", !v.dry_run);
+    fmt::print("{{\"removed\":{},{}}}\n", !v.dry_run, cli::outcome_members(true, v.dry_run));
   else
     fmt::print("{}plan {} removed\n", v.dry_run ? "would do: " : "", v.plan);
   return {};

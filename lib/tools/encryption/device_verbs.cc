@@ -137,7 +137,7 @@ Status erase_device(cli::Remote& remote, const Values& values) {
                                     "Overwrite the whole device instead");
   if (Status free = values.force ? Status() : check_forgotten(remote, superblock); !free.ok())
     return std::move(free).error().with(values.device + " is not erased without --force");
-  if (values.confirmation.dry_run) {
+  if (remote.dry_run) {
     say(remote, fmt::format("would erase disk {} on {}", superblock.disk, values.device));
     return {};
   }

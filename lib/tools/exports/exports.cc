@@ -84,7 +84,8 @@ api::ExportAccess access_of(const Values& v) {
 }
 
 // After the export, so that a refused one changes nothing.
-int set_room_wait(cli::Remote& remote, const Values& v) {
+// `outcome` is the answer of the export, and learns of these changes.
+int set_room_wait(cli::Remote& remote, const Values& v, api::Value& outcome) {
   int code = cli::exit_done;
   if (v.wait_for_room.empty()) return code;
   const std::string value = v.wait_for_room == "default" ? "" : v.wait_for_room;
@@ -94,6 +95,8 @@ int set_room_wait(cli::Remote& remote, const Values& v) {
     if (!answer.ok())
       code = remote.failed(
           std::move(answer).error().with(volume + " is exported, but --wait-for-room is not set"));
+    else if (cli::has_changed(*answer))
+      outcome = cli::Remote::with_outcome(std::move(outcome), *answer);
   }
   return code;
 }
@@ -115,8 +118,12 @@ int export_volumes(cli::Remote& remote, const Values& v) {
   if (v.read_only || v.read_write) request.read_only = v.read_only;
   if (!v.physical_block.empty())
     request.physical_block_bytes = v.physical_block == "512" ? 512 : 4096;
-  const auto answer = remote.call(request);
+  auto answer = remote.call(request);
   if (!answer.ok()) return remote.failed(answer.error());
+  const int of_wait = set_room_wait(remote, v, *answer);
+  if (remote.dry_run && of_wait != cli::exit_done) return of_wait;
+  if (remote.dry_run)
+    return remote.told(answer, fmt::format("{} exported", fmt::join(v.volumes, ", ")));
   const bool printed = print_for_programs(remote, *answer);
   for (const api::Value& row : (*answer)["exports"].elements()) {
     if (!printed) std::fputs(export_text(row).c_str(), stdout);
@@ -124,13 +131,14 @@ int export_volumes(cli::Remote& remote, const Values& v) {
       warn(fmt::format("no host may use {} yet: export it again with --host or --all-hosts",
                        row["volume"].text_or_empty()));
   }
-  const int of_wait = set_room_wait(remote, v), of_export = judge(remote, *answer);
+  const int of_export = judge(remote, *answer);
   return of_wait != cli::exit_done ? of_wait : of_export;
 }
 
 int unexport(cli::Remote& remote, const Values& v) {
   const auto answer = remote.call(api::SpTargetUnexport{access_of(v)});
-  if (!answer.ok()) return remote.failed(answer.error());
+  if (!answer.ok() || remote.dry_run)
+    return remote.told(answer, fmt::format("{} unexported", fmt::join(v.volumes, ", ")));
   if (print_for_programs(remote, *answer)) return cli::exit_done;
   const auto& left = (*answer)["exports"].elements();
   if (left.empty())
@@ -148,7 +156,7 @@ int move_export(cli::Remote& remote, const Values& v) {
   api::SpTargetMove request{v.volume};
   if (const auto to = api::parse_service(v.to); to.ok()) request.to = {to->node, to->instance};
   const auto answer = remote.call(request);
-  if (!answer.ok()) return remote.failed(answer.error());
+  if (!answer.ok() || remote.dry_run) return remote.told(answer, v.volume + " moved");
   if (!print_for_programs(remote, *answer)) {
     const auto& rows = (*answer)["exports"].elements();  // of a share none
     const std::string at = rows.empty() ? "moved" : "at " + rows[0]["owner"].text_or_empty();
@@ -161,7 +169,7 @@ int balance(cli::Remote& remote, const Values& v) {
   if (v.dry_run) return remote.list("SpTargetBalance", move_columns);
   const auto answer = remote.send(cli::plain_post("SpTargetBalance"));
   if (!answer.ok()) return remote.failed(answer.error());
-  remote.print((*answer)["moves"], move_columns);
+  remote.print(cli::Remote::with_outcome((*answer)["moves"], *answer), move_columns);
   return judge(remote, *answer);
 }
 

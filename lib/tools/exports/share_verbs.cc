@@ -41,12 +41,15 @@ Result<api::Value> settled_share(cli::Remote& remote, const ShareValues& values)
 // `created`: a share that is refused goes again.
 int tell_when_served(cli::Remote& remote, const ShareValues& values,
                      const Result<api::Value>& change, bool created) {
-  if (!change.ok()) return remote.failed(change.error());
+  if (!change.ok() || remote.dry_run)
+    return remote.told(change,
+                       fmt::format("share {} {}", values.name, created ? "created" : "changed"));
   const auto share = settled_share(remote, values);
   if (!share.ok()) return remote.failed(share.error());
   const std::string state = (*share)["state"].text_or_empty();
   if (state == "refused") {
-    const bool undone = created && remote.send(plain_post("SpShareDelete", values.name)).ok();
+    const bool undone = created && has_changed(*change) &&
+                        remote.send(plain_post("SpShareDelete", values.name)).ok();
     return remote.failed(
         Error(Code::refused,
               fmt::format("share '{}' {}{}", values.name, (*share)["trouble"].text_or_empty(),
@@ -59,7 +62,8 @@ int tell_when_served(cli::Remote& remote, const ShareValues& values,
         fmt::format("node {} has not kept share '{}', and node {} serves it: the log of sp-nfs on "
                     "node {} says why",
                     *values.to, values.name, node, *values.to)));
-  if (remote.output.format != cli::Format::table) return remote.print(*share, share_columns);
+  if (remote.output.format != cli::Format::table)
+    return remote.print(Remote::with_outcome(*share, *change), share_columns);
   if (state == "served")
     fmt::print("share {} is served by node {}\n", values.name, (*share)["node"].text_or_empty());
   else
@@ -71,11 +75,10 @@ int tell_when_served(cli::Remote& remote, const ShareValues& values,
 }
 
 Result<api::Value> set_room_wait(cli::Remote& remote, const ShareValues& values) {
-  SP_TRY(api::Value described, remote.get(values.call("SpShareDescribe")));
+  SP_TRY(const api::Value described, remote.get(values.call("SpShareDescribe")));
   const std::string value = values.wait_for_room == "forever" ? "" : values.wait_for_room;
-  SP_CHECK(remote.everywhere().send(api::VolumeUpdate{.volume = described["volume"].text_or_empty(),
-                                                      .tags = {{client::share_wait_tag, value}}}));
-  return described;
+  return remote.everywhere().send(api::VolumeUpdate{.volume = described["volume"].text_or_empty(),
+                                                    .tags = {{client::share_wait_tag, value}}});
 }
 
 }  // namespace
@@ -113,14 +116,17 @@ int create_share(cli::Remote& remote, const ShareValues& values) {
 }
 
 int update_share(cli::Remote& remote, const ShareValues& values) {
+  Result<api::Value> tagged = api::Value();
   if (!values.wait_for_room.empty()) {
-    const Result<api::Value> described = set_room_wait(remote, values);
-    if (!described.ok() || !values.changes_access())
-      return tell_when_served(remote, values, described, false);
+    tagged = set_room_wait(remote, values);
+    if (!tagged.ok() || !values.changes_access())
+      return tell_when_served(remote, values, tagged, false);
   }
   api::SpShareUpdate request{.share = values.name, .switches = switches_of(values)};
   if (!values.clients.empty()) request.clients = values.clients;
-  return tell_when_served(remote, values, remote.send(request), false);
+  const auto updated = remote.send(request);
+  const bool only_tag_counts = updated.ok() && (*tagged)["changed"].boolean_or_false();
+  return tell_when_served(remote, values, only_tag_counts ? tagged : updated, false);
 }
 
 int move_share(cli::Remote& remote, const ShareValues& values) {

@@ -61,14 +61,17 @@ Result<std::string> read_input(const std::string& file) {
 
 Status store_site(cli::Remote& remote, const Values& v, const Bucket& read,
                   const std::string& text) {
-  if (!v.dry_run) {
-    if (read.version == 0) (void)remote.call(api::BucketCreate{api::sites_bucket});
-    const sites::Pairs section{{v.site, text}};
+  remote.dry_run = v.dry_run;
+  const bool is_new = read.version == 0 && remote.call(api::BucketCreate{api::sites_bucket}).ok();
+  const sites::Pairs section{{v.site, text}};
+  // A dry run cannot check keys without their bucket.
+  if (!is_new || !v.dry_run)
     SP_CHECK(remote.call(api::BucketSet{api::sites_bucket, section, read.version}));
-  }
+  const bool changes = !read.pairs.contains(v.site) || read.pairs.at(v.site) != text;
   const char* const what = text.empty() ? "removed" : "set";
   if (remote.output.format == cli::Format::json)
-    fmt::print("{{\"site\":\"{}\",\"{}\":{}}}\n", v.site, what, !v.dry_run);
+    fmt::print("{{\"site\":\"{}\",\"{}\":{},{}}}\n", v.site, what, !v.dry_run,
+               cli::outcome_members(changes, v.dry_run));
   else
     fmt::print("site {} {}{}\n", v.site, v.dry_run ? "would be " : "", what);
   return {};

@@ -41,6 +41,7 @@ Status Cluster::write(const std::string& bucket, const Bucket& seen, const care:
   if (!seen.exists) {
     const Status made = change(api::BucketCreate{bucket});
     if (!made.ok() && made.error().code() != Code::exists) return made;
+    if (remote_.dry_run) return {};  // the cluster cannot check keys without their bucket
     SP_TRY(const Bucket fresh, read(bucket));
     if (!fresh.pairs.empty()) return Error(Code::stale, "bucket '" + bucket + "' has changed");
     version = fresh.version;

@@ -159,7 +159,7 @@ Status store_config(Cluster& cluster, const Values& v, const Bucket& stored,
   Status written;
   if (v.if_version && *v.if_version != stored.version)
     written = Error(Code::stale, "");
-  else if (differs && !v.dry_run)
+  else if (differs)
     written = cluster.write(care::config_bucket, stored, {{care::config_key, text}});
   if (!written.ok() && written.error().code() == Code::stale)
     return Error(Code::stale,
@@ -167,7 +167,8 @@ Status store_config(Cluster& cluster, const Values& v, const Bucket& stored,
                  "see 'sp-vcctl config show'");
   SP_CHECK(written);
   if (wants_json(cluster))
-    fmt::print("{{\"stored\":{}}}\n", differs && !v.dry_run);
+    fmt::print("{{\"stored\":{},{}}}\n", differs && !v.dry_run,
+               cli::outcome_members(differs, v.dry_run));
   else
     fmt::print("{}\n", !differs    ? "the policies are unchanged"
                        : v.dry_run ? "would do: policies stored"

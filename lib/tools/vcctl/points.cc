@@ -38,6 +38,7 @@ struct Told {
   std::vector<std::string> names;                // of what was made or changed
   std::string before;                            // the slot of the point that undoes it
   std::vector<keeper::CreatedVolume> created{};  // by a revert
+  bool changes = true;
 };
 
 void tell(Cluster& cluster, const Values& v, const Chosen& chosen, const Told& told) {
@@ -54,7 +55,10 @@ void tell(Cluster& cluster, const Values& v, const Chosen& chosen, const Told& t
     return;
   }
   api::Json json;
-  json.begin_object().put_boolean("dryRun", v.dry_run).put("entity", chosen.entity);
+  json.begin_object()
+      .put_boolean("changed", told.changes)
+      .put_boolean("dryRun", v.dry_run)
+      .put("entity", chosen.entity);
   json.put("point", care::time_text(told.time_s)).put("slot", told.slot);
   if (!told.before.empty()) json.put("before", told.before);
   if (!told.created.empty()) {
@@ -99,17 +103,22 @@ Status needs_admin(std::string_view deed) {
 Status set_hold(Cluster& cluster, const Values& v, const std::string& value) {
   const auto work = [&]() -> Status {
     SP_TRY(const Chosen chosen, choose(cluster, v));
+    Told told{value.empty() ? "released" : "held", chosen.point->time_s, chosen.point->slot};
+    told.changes = false;
+    const auto change = [&](const cli::AnyCall& call) -> Status {
+      SP_CHECK(cluster.keep_lock());
+      SP_TRY(const api::Value answer, cluster.send(call).take());
+      told.changes |= cli::has_changed(answer);
+      return {};
+    };
     for (const care::Row& snapshot : chosen.point->snapshots) {
-      if (v.dry_run) break;
       // The hold comes first: retention may delete a point that has neither hold nor date.
-      SP_CHECK(
-          cluster.change(keeper::tag_snapshot(snapshot.global_id, {{care::tag::hold, value}})));
+      SP_CHECK(change(keeper::tag_snapshot(snapshot.global_id, {{care::tag::hold, value}})));
       if (!value.empty())  // also ends a binding to its volume
-        SP_CHECK(cluster.change(
+        SP_CHECK(change(
             api::SnapshotUpdate{.snapshot = "~" + snapshot.global_id, .expiry = {.after_s = 0}}));
     }
-    tell(cluster, v, chosen,
-         {value.empty() ? "released" : "held", chosen.point->time_s, chosen.point->slot});
+    tell(cluster, v, chosen, told);
     return {};
   };
   // A hold is safe without the lock, because the cluster refuses to delete a part of a held point.
@@ -195,7 +204,7 @@ Status forget_points(Cluster& cluster, const Values& v) {
   for (size_t i = points.size(); i-- > 0;) {
     if (care::has_several_machines(*points[i]))
       warn(fmt::format("point {} is also of another machine with that number", points[i]->slot));
-    if (!v.dry_run) SP_CHECK(cluster.change(keeper::purge_snapshots(points[i]->snapshots)));
+    SP_CHECK(cluster.change(keeper::purge_snapshots(points[i]->snapshots)));
     for (const care::Row& snapshot : points[i]->snapshots) told.names.push_back(snapshot.name);
   }
   std::set<std::string> sites;

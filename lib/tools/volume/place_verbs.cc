@@ -25,15 +25,19 @@ int move(Remote& remote, const PlaceValues& v) {
     return remote.change(api::SpVolumeMoveCancel{v.name},
                          fmt::format("volume {} stays where it is", v.name));
   const auto data = remote.call(move_request(v));
-  const bool is_there = data.ok() && !(*data)["unchanged"].is_null();
+  const bool is_there = data.ok() && !has_changed(*data);
   return remote.told(
-      data, is_there ? fmt::format("volume {} is in template {} already", v.name, v.template_name)
+      data, is_there ? fmt::format("volume {} is in template {} already, or on its way there",
+                                   v.name, v.template_name)
                      : fmt::format("volume {} is moving; see sp-volume moving", v.name));
 }
 
 int move_to_member(Remote& remote, const PlaceValues& v) {
   const auto data = remote.call(move_request(v));
   if (!data.ok()) return remote.failed(data.error());
+  if (!has_changed(*data))
+    return remote.told(
+        data, fmt::format("volume {} is in '{}' already, or on its way there", v.name, v.to));
   std::vector<std::string> names;
   for (const api::Value& name : (*data)["volumes"].elements())
     names.push_back(name.text_or_empty());
@@ -41,9 +45,8 @@ int move_to_member(Remote& remote, const PlaceValues& v) {
       fmt::format("{} with {} snapshots ({}) to '{}'", fmt::join(names, ", "),
                   (*data)["snapshots"].text_or_empty(),
                   format_size(static_cast<uint64_t>((*data)["bytes"].integer_or_zero())), v.to);
-  return remote.told(data, v.accepted.dry_run
-                               ? "would do: move " + what
-                               : fmt::format("moving {}; see sp-volume moving", what));
+  return remote.told(
+      data, remote.dry_run ? "move " + what : fmt::format("moving {}; see sp-volume moving", what));
 }
 
 Status check_move(const PlaceValues& v, bool wait) {
@@ -51,8 +54,6 @@ Status check_move(const PlaceValues& v, bool wait) {
   if (v.cancel != (v.template_name.empty() && v.to.empty()))
     fault = "give --template, or --cancel for a volume that is moving";
   if (v.cancel && !v.to.empty()) fault = "--cancel excludes --to";
-  if (v.accepted.dry_run && (v.to.empty() || wait))
-    fault = "--dry-run needs --to, and excludes --wait";
   if (v.force && !v.to.empty()) fault = "--to excludes --force";
   if ((v.accepted.allow_weaker || v.accepted.merge) && v.to.empty())
     fault = "--allow-weaker and --merge need --to";
@@ -80,7 +81,8 @@ int rebase_and_wait(Remote& remote, const PlaceValues& v) {
 
 void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
   const auto verb = [&](const char* name, const char* help) -> Options& {
-    return options.verb(name, help).argument("NAME", v.name, "Name of the volume, or ~ID.");
+    return remote.changing(options.verb(name, help))
+        .argument("NAME", v.name, "Name of the volume, or ~ID.");
   };
   auto& resizing = verb("resize", "Change the size of a volume.");
   resizing.argument("SIZE", v.size_text, "New size, or +SIZE to grow the volume by that amount.");
@@ -94,8 +96,6 @@ void add_place_verbs(Options& options, Remote& remote, PlaceValues& v) {
   moving.text("--template", "NAME", v.template_name, "Template to move the volume to.");
   moving.text("--to", "MEMBER", v.to,
               "Member of the system to move the volume to, with the rest of its virtual machine.");
-  moving.flag("--dry-run", v.accepted.dry_run,
-              "With --to, print what would move, and change nothing.");
   moving.flag("--cancel", v.cancel, "Cancel the move, and leave the volume where it is.");
   moving.flag("--force", v.force, "Start even if the disks may lack the free space for the copy.");
   add_move_options(moving, v.accepted);

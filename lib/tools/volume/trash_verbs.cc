@@ -20,7 +20,7 @@ int undelete(Remote& remote, const TrashValues& v, bool snapshot) {
 }
 
 void add_undelete(Options& verb, Remote& remote, TrashValues& v, bool snapshot) {
-  verb.argument("NAME", v.name, "Name before the deletion, or ~ID.");
+  remote.changing(verb).argument("NAME", v.name, "Name before the deletion, or ~ID.");
   verb.text("--as", "NAME", v.name_new,
             "Restore under this name, for example if the old name is in use.");
   if (!snapshot)
@@ -28,12 +28,12 @@ void add_undelete(Options& verb, Remote& remote, TrashValues& v, bool snapshot) 
   verb.run([&remote, &v, snapshot] { return undelete(remote, v, snapshot); });
 }
 
-Status check_deletion(TrashValues& v, bool is_volume) {
+Status check_deletion(TrashValues& v, bool is_volume, bool dry_run) {
   if (v.names.size() == 2 && v.names[0] == v.names[1]) {
     v.names.pop_back();
     return {};
   }
-  if (v.confirmation.yes || v.confirmation.dry_run) return {};
+  if (v.confirmation.yes || dry_run) return {};
   if (!is_volume)
     return Error(Code::invalid,
                  "what only a deleted snapshot holds is lost before long: give --yes, or --dry-run "
@@ -47,17 +47,17 @@ Status check_deletion(TrashValues& v, bool is_volume) {
                   v.names[0], v.names[1]));
 }
 
-void add_confirmed_names(Options& verb, bool snapshots, TrashValues& v) {
+void add_confirmed_names(Options& verb, Remote& remote, bool snapshots, TrashValues& v) {
   verb.arguments(snapshots ? "SNAPSHOT" : "NAME", v.names,
                  fmt::format("Names of {}, or ~ID. One name twice confirms its deletion.",
                              snapshots ? "snapshots" : "volumes"));
   verb.flag("--yes", v.confirmation.yes, "Confirm the deletion.");
-  verb.flag("--dry-run", v.confirmation.dry_run, "Print what would be done, and change nothing.");
-  verb.check([&v, snapshots] { return check_deletion(v, !snapshots); });
+  remote.changing(verb).check(
+      [&v, &remote, snapshots] { return check_deletion(v, !snapshots, remote.dry_run); });
 }
 
-void add_deletion(Options& verb, bool snapshots, TrashValues& v) {
-  add_confirmed_names(verb, snapshots, v);
+void add_deletion(Options& verb, Remote& remote, bool snapshots, TrashValues& v) {
+  add_confirmed_names(verb, remote, snapshots, v);
   verb.flag("--now", v.confirmation.now, "Delete permanently, without the trash.");
 }
 
@@ -80,16 +80,11 @@ Result<std::string> id_in(const api::Value& trash, const std::string& name, bool
                            ids.size(), name, fmt::join(ids, ", ")));
 }
 
-int purge_one(Remote& remote, const api::Value& trash, const std::string& name, bool snapshot,
-              bool dry_run) {
+int purge_one(Remote& remote, const api::Value& trash, const std::string& name, bool snapshot) {
   const auto id = id_in(trash, name, snapshot);
   if (!id.ok()) return remote.failed(id.error());
   const std::string done =
       fmt::format("{} {} purged from the trash", snapshot ? "snapshot" : "volume", name);
-  if (dry_run) {
-    fmt::print("would do: {}\n", done);
-    return exit_done;
-  }
   return snapshot ? remote.change(api::SnapshotDelete{*id, true}, done)
                   : remote.change(api::VolumeDelete{*id, true}, done);
 }
@@ -99,14 +94,14 @@ int purge(Remote& remote, const TrashValues& v, bool snapshots) {
   if (!trash.ok()) return remote.failed(trash.error());
   int code = exit_done;
   for (const std::string& name : v.names) {
-    const int one = purge_one(remote, *trash, name, snapshots, v.confirmation.dry_run);
+    const int one = purge_one(remote, *trash, name, snapshots);
     if (code == exit_done) code = one;
   }
   return code;
 }
 
 void add_purge(Options& verb, Remote& remote, TrashValues& v, bool snapshots) {
-  add_confirmed_names(verb, snapshots, v);
+  add_confirmed_names(verb, remote, snapshots, v);
   verb.run([&remote, &v, snapshots] { return purge(remote, v, snapshots); });
 }
 
@@ -114,9 +109,8 @@ int delete_volumes(Remote& remote, const std::vector<std::string>& names,
                    const Confirmation& confirmation) {
   int code = exit_done;
   for (const std::string& name : names) {
-    const int one = remote.everywhere().destroy(confirmation, "Volume/" + api::path_part(name),
-                                                api::VolumeDelete{name, confirmation.now},
-                                                fmt::format("volume {} deleted", name));
+    const int one = remote.everywhere().change(api::VolumeDelete{name, confirmation.now},
+                                               fmt::format("volume {} deleted", name));
     if (code == exit_done) code = one;
   }
   return code;
@@ -136,7 +130,7 @@ int list(Remote& remote, bool snapshots) {
 void add_volume_trash(Options& options, Remote& remote, TrashValues& v) {
   auto& deleting = options.verb(
       "delete", "Move a volume to the trash, from which it can be restored for a limited time.");
-  add_deletion(deleting, false, v);
+  add_deletion(deleting, remote, false, v);
   deleting.run([&] { return delete_volumes(remote, v.names, v.confirmation); });
   options.verb("deleted", "List the deleted volumes that can be restored.").run([&] {
     return list(remote, false);
@@ -149,7 +143,7 @@ void add_volume_trash(Options& options, Remote& remote, TrashValues& v) {
 void add_snapshot_trash(Options& options, Remote& remote, TrashValues& v) {
   auto& deleting = options.verb(
       "delete", "Move snapshots to the trash, from which they can be restored for a limited time.");
-  add_deletion(deleting, true, v);
+  add_deletion(deleting, remote, true, v);
   deleting.run([&] { return delete_snapshots(remote, v.names, v.confirmation); });
   options.verb("deleted", "List the deleted snapshots that can be restored.").run([&] {
     return list(remote, true);
