@@ -42,7 +42,8 @@ std::map<DiskId, DataEffect> effects_of_down_disks(const map::Map& map) {
   std::set<GroupId> used;
   for (const auto& [id, volume] : map.volumes)
     if (!used.contains(volume.group) && !map::is_in_trash(map, id)) used.insert(volume.group);
-  const auto unused = stopped_and_unused(map, [](const SetState& state) { return !state.serves && !state.soon; });
+  const auto unused =
+      stopped_and_unused(map, [](const SetState& state) { return !state.serves && !state.soon; });
   std::map<DiskId, DataEffect> effects;
   for (const auto& [id, set] : map.sets) {
     const auto group = map.groups.find(id.group);
@@ -62,7 +63,8 @@ std::map<DiskId, DataEffect> effects_of_down_disks(const map::Map& map) {
   return effects;
 }
 
-std::map<GroupId, std::set<uint16_t>> stopped_and_unused(const map::Map& map, const std::function<bool(const SetState&)>& stands_still) {
+std::map<GroupId, std::set<uint16_t>> stopped_and_unused(
+    const map::Map& map, const std::function<bool(const SetState&)>& stands_still) {
   std::map<GroupId, std::set<uint16_t>> stopped;
   for (const auto& [id, set] : map.sets)
     if (const auto group = map.groups.find(id.group);

@@ -25,6 +25,7 @@ struct DataEffect {
 std::map<DiskId, DataEffect> effects_of_down_disks(const map::Map& map);
 
 // The sets that take no writes, of the groups in which none of these holds a volume or snapshot.
-std::map<GroupId, std::set<uint16_t>> stopped_and_unused(const map::Map& map, const std::function<bool(const SetState&)>& stands_still);
+std::map<GroupId, std::set<uint16_t>> stopped_and_unused(
+    const map::Map& map, const std::function<bool(const SetState&)>& stands_still);
 
 }  // namespace sp::mgmt

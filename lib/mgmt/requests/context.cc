@@ -83,6 +83,10 @@ Context::~Context() { --core_.in_flight; }
 
 const map::Map& Context::map() const { return rehearsal_ ? rehearsal_->map() : core_.map(); }
 
+const VolumeIndex& Context::index() const {
+  return rehearsal_ ? rehearsal_->index() : core_.index();
+}
+
 io::Host& Context::host() { return rehearsal_ ? rehearsal_->host() : core_.host; }
 
 VolumeNames& Context::volume_names() { return rehearsal_ ? rehearsal_->names() : core_.names; }

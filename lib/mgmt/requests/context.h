@@ -49,7 +49,7 @@ class Context {
   // By name or "~GLOBALID"; errors as of find_volume and find_snapshot (api/fields.h).
   Result<const map::Volume*> volume(std::string_view name);
   Result<const map::Volume*> snapshot(std::string_view name);
-  const VolumeIndex& index() const { return core_.index(); }  // of map(); until the next wait
+  const VolumeIndex& index() const;  // of map(); until the next wait
   // Whether the volume or snapshot exists for the caller. volume() and snapshot() find no other.
   bool sees(VolumeId volume) const;
 

@@ -7,6 +7,7 @@
 #include "api/errors.h"
 #include "consensus/state/apply.h"
 #include "mgmt/planning/settings.h"
+#include "mgmt/planning/volume_index.h"
 
 namespace sp::mgmt {
 
@@ -81,27 +82,30 @@ bool would_change(Core& core, const map::Command& command) {
     return true;
   if (const auto* const set = command.get_if<SetBucket>()) return changes_pairs(core.map(), *set);
   const state::Draft::VolumeNames no_names;
-  state::Draft draft(const_cast<Map&>(core.map()), no_names);
+  state::Draft draft(const_cast<Map&>(core.map()), no_names, nullptr, nullptr,
+                     &core.index().tenants());
   const bool changes = !state::apply(draft, command).ok() || has_changed_rows(draft);
   draft.roll_back();
   return changes;
 }
 
 struct Rehearsal::Copy {
-  explicit Copy(const map::Map& agreed) : map(agreed) {
+  explicit Copy(Core& core) : map(core.map()), index(core.index()) {
     for (const auto& [id, row] : map.volumes) ids[row.name] = id;
   }
 
   Result<bool> apply(const map::Command& command) {
     const auto* const set = command.get_if<map::SetBucket>();
     const bool counts = set == nullptr || changes_pairs(map, *set);
-    state::Draft draft(map, ids);
+    state::Draft draft(map, ids, nullptr, nullptr, &index.tenants());
     if (const Status applied = state::apply(draft, command); !applied.ok()) {
       draft.roll_back();
       return applied.error();
     }
     ++map.index;
-    const bool changes = counts && has_changed_rows(draft);
+    uint64_t hash_change = 0;
+    const std::vector<map::Change> changed = draft.changes(hash_change);
+    index.follow(map, changed);
     const auto& volumes = draft.rows_before().of<map::Volume>();
     for (const auto& [id, before] : volumes)
       if (before) ids.erase(before->name);
@@ -109,10 +113,11 @@ struct Rehearsal::Copy {
       if (map.volumes.contains(id)) ids[map.volumes.at(id).name] = id;
     // One that is refused leaves something to wait for, which ends the rehearsal.
     for (const map::Command& next : commands_that_follow(draft)) (void)apply(next);
-    return changes;
+    return counts && !changed.empty();
   }
 
   map::Map map;
+  VolumeIndex index;
   state::Draft::VolumeNames ids;
   VolumeNames names;
 };
@@ -128,6 +133,8 @@ Rehearsal::~Rehearsal() {
 
 const map::Map& Rehearsal::map() const { return copy_ ? copy_->map : core_.map(); }
 
+const VolumeIndex& Rehearsal::index() const { return copy_ ? copy_->index : core_.index(); }
+
 VolumeNames& Rehearsal::names() { return copy_ ? copy_->names : core_.names; }
 
 Result<bool> Rehearsal::apply(const map::Command& command) {
@@ -138,7 +145,7 @@ Result<bool> Rehearsal::apply(const map::Command& command) {
       return error_named(api::names::busy,
                          fmt::format("{} dry runs are in progress: try again", copies));
     ++copies;
-    copy_ = std::make_unique<Copy>(core_.map());
+    copy_ = std::make_unique<Copy>(core_);
   }
   return copy_->apply(command);
 }

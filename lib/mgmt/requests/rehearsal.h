@@ -22,6 +22,7 @@ class Rehearsal {
 
   bool has_begun() const { return copy_ != nullptr; }
   const map::Map& map() const;
+  const VolumeIndex& index() const;
   VolumeNames& names();
   io::Host& host() { return host_; }  // its log takes nothing
 

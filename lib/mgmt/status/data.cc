@@ -326,7 +326,8 @@ void put_sets(Json& json, const map::Map& map, const Reports& reports, int64_t n
   std::vector<SetId> below;
   SetTroubles troubles(map);
   const Standstills standstills(reports);
-  const auto unused = stopped_and_unused(map, [&](const SetState& state) { return standstills.has(map, state); });
+  const auto unused =
+      stopped_and_unused(map, [&](const SetState& state) { return standstills.has(map, state); });
   for (const auto& [group, indexes] : unused)
     findings.warn(FindingCode::writes_wait,
                   fmt::format("template {}: a new volume would wait for {}; "
