@@ -295,20 +295,21 @@ bool Call::has_preview() const {
 }
 
 Reply Call::run(Context& context) const {
-  return compare_ && context.is_exist_ok_ ? run_unless_existing(context) : run_handler(context);
+  return compare_ && context.is_exist_ok_ ? run_unless_existing(this, context)
+                                          : run_handler(context);
 }
 
 // Another request may create the object between the comparison and the command.
-Reply Call::run_unless_existing(Context& context) const {
+Reply Call::run_unless_existing(const Call* call, Context& context) {
   const auto finds_nothing = [](const Result<ReplyBody>& reply) {
     return reply.ok() && reply->data == nothing_exists;
   };
-  SP_AWAIT_VALUE(auto before, compare_->run_handler(context));
+  SP_AWAIT_VALUE(auto before, call->compare_->run_handler(context));
   if (!finds_nothing(before)) co_return before;
-  SP_AWAIT_VALUE(auto created, run_handler(context));
+  SP_AWAIT_VALUE(auto created, call->run_handler(context));
   if (created.ok() || created.error().code() != Code::exists) co_return created;
   context.end_turn();
-  SP_AWAIT_VALUE(auto after, compare_->run_handler(context));
+  SP_AWAIT_VALUE(auto after, call->compare_->run_handler(context));
   if (finds_nothing(after)) co_return created;
   co_return after;
 }

@@ -161,7 +161,7 @@ class Call : public CallInfo {
   using Visit = Reply (*)(Schema&, Handler, Context*);
   Call(const CallInfo& info, Handler handler, Visit visit);
   Reply run_handler(Context& context) const;
-  Reply run_unless_existing(Context& context) const;
+  static Reply run_unless_existing(const Call* call, Context& context);
 
   template <class Request, class... Faults>
   static Reply visit(Schema& schema, Handler handler, Context* context) {
