@@ -47,6 +47,7 @@ at 0 run --node 2 --json >two
 wait $!
 same "$(jq -cs 'map(.taken) | add | sort' one two)" "$(jq -c '.taken | sort' dry)" "what two runs took"
 same "$(jq '.taken | length' dry) $(at 0 run)" "8 " "points, and a second run"
+sp-status --acknowledge TOKEN-DESTROYS >/dev/null # the policies of the page's example have ended
 active=$(sp-status --json | jq .cluster.activeMgmt)
 same "$(at 1 run --if-active --node $((active % 3 + 1)))" "" "a run on a node that is not active"
 same "$(rows at 1 run --if-active --node "$active" | wc -l)" 8 "a run on the active node"
@@ -134,7 +135,6 @@ sp-volume export x | cmp - second
 # The API has a short way for just the members that sp-vcctl asks for.
 members='["visibleVolumeId","name","globalId","templateName","size","tags","creationTimestamp","targetDeleteDate","iops","bw","limitType","guaranteedIops","readIops","writeIops","readBw","writeBw","burstIops","burstBw","burstSeconds","olderThanLoss","standsOnLoss","tenant","tenantGeneration"]'
 listed() { curl -fsS -G -H "Authorization: Storpool v1:$(cat cluster/token)" --data-urlencode "json={\"members\":$2}" "http://127.0.0.$active:$((port + 1))/ctrl/1.0/$1" | jq -S .data; }
-active=$(sp-status --json | jq .cluster.activeMgmt)
 for list in VolumesList SnapshotsList; do
   listed $list "$members" >short
   listed $list "$(jq -c reverse <<<"$members")" | cmp - short

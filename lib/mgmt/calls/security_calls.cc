@@ -23,8 +23,20 @@ Reply security_show(Context& context) {
   return json.end_array().end_object().take();
 }
 
+bool is_in_force(const map::SetSecurity& wanted, const map::Cluster& cluster) {
+  return wanted.node_keys_required != !cluster.node_keys_required &&
+         wanted.api_tls_required != !cluster.api_tls_required &&
+         wanted.data_encrypted != !cluster.data_encrypted && wanted.aes_256 != !cluster.aes_256;
+}
+
+// Each command would give all nodes a new list of trusted keys, also one that changes nothing.
 Reply security_set(Context& context, SpSecuritySet request) {
-  return context.commit_and_confirm(request.settings);
+  SP_AWAIT_DONE(context.take_turn());
+  if (!is_in_force(request.settings, context.map().cluster))
+    SP_AWAIT_RETURN(context.commit_and_confirm(request.settings));
+  context.end_turn();
+  SP_AWAIT_CHECK(context.confirm(context.map().index));
+  co_return context.ok();
 }
 
 }  // namespace

@@ -183,9 +183,10 @@ map::Command draw_volume_command(const map::Map& map, std::mt19937& random) {
     case 6: return map::DeleteVolume{row.id};
     case 7: return map::FreezeVolume{row.id};
     case 8: return map::OpenCut{{{row.id, name + "@vc-1"}}};
-    case 9:
-      return map::CloneVolume{
-          .snapshot = row.id, .name = name, .tags = care::volume_tags_of(sites::row_of(map, row))};
+    case 9: {
+      const auto tags = care::volume_tags_of(sites::row_of(map, row));
+      return map::CloneVolume{.snapshot = row.id, .name = name, .tags = {tags.begin(), tags.end()}};
+    }
     default: break;
   }
   const care::Estate estate = sites::own_estate(map, {}, UINT32_MAX);
