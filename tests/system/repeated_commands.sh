@@ -96,7 +96,7 @@ twice 3 sp-placement delete few --yes
 agrees true sp-disk healing --after 0s
 agrees true sp-security cipher aes-128
 
-# sp-host and sp-system need node keys, and have their own tests.
-for verb in $(awk -F'\t' '$2 ~ /^(create|add(-.*)?)$/ && $1 !~ /^sp-(host|system)$/ { print $1 "/" $2 }' "$root/completions/commands.tsv"); do
+# sp-host and sp-system need node keys, and have their own tests. sp-setup-plan changes nothing.
+for verb in $(awk -F'\t' '$2 ~ /^(create|add(-.*)?)$/ && $1 !~ /^sp-(host|system|setup-plan)$/ { print $1 "/" $2 }' "$root/completions/commands.tsv"); do
   printf '%s\n' "${walked[@]}" | grep -qxF "${verb/\//	}" || fail "$verb is not tried with --exist-ok"
 done

@@ -218,7 +218,7 @@ Reply existing_bridge(Context& context, RemoteBridgeAdd request) {
         differences.add("location", location,
                         request.remote.empty() ? request.location : request.remote);
       differences.add("publicKey", keys_of_bridge(bridge), request.public_key);
-      if (request.min_delete_delay_s > site.min_delete_delay_s)
+      if (request.min_delete_delay_s != 0)
         differences.add("minimumDeleteDelay", std::to_string(site.min_delete_delay_s),
                         std::to_string(request.min_delete_delay_s));
       return differences.verdict("bridge " + request.ip, context.ok());

@@ -16,6 +16,7 @@
 #include "mgmt/planning/policy.h"
 #include "mgmt/planning/scope.h"
 #include "mgmt/planning/snapshot_names.h"
+#include "mgmt/planning/snapshot_source.h"
 #include "mgmt/planning/views.h"
 #include "mgmt/planning/volume_index.h"
 #include "mgmt/requests/context.h"
@@ -88,29 +89,32 @@ void compare_expiry(const map::Volume& row, int64_t delete_at_s, const SnapshotE
     differences.add("deleteAfter", std::to_string(after_s), std::to_string(*wanted.after_s));
 }
 
-// The snapshot that has the name of the item, or 0.
-Result<VolumeId> compare_snapshot(Context& context, const map::OpenCut::Item& item,
-                                  const SnapshotExpiry& expiry, Differences& differences) {
-  if (item.name.empty()) return VolumeId{0};
-  const auto found = context.snapshot(item.name);
+// 0: there is none.
+Result<VolumeId> snapshot_with_name(Context& context, const std::string& name) {
+  if (name.empty()) return VolumeId{0};
+  const auto found = context.snapshot(name);
   if (!found.ok() && found.error().code() == Code::transient) return found.error();
-  if (!found.ok()) return VolumeId{0};
-  const map::Volume& row = **found;
-  const map::Lineage& lineage = context.map().lineages.at(row.id);
+  return found.ok() ? (*found)->id : VolumeId{0};
+}
+
+void compare_snapshot(const map::Map& map, VolumeId id, const map::OpenCut::Item& item,
+                      const SnapshotExpiry& expiry, Differences& differences) {
+  const map::Volume& row = map.volumes.at(id);
+  const map::Lineage& lineage = map.lineages.at(id);
   if (lineage.source != item.volume)
     differences.add_sentence(fmt::format("'{}' is of another volume", row.name));
   for (const auto& [key, value] : item.tags)
     differences.add("tags." + key, tag_of(row, key), value);
   compare_expiry(row, lineage.delete_at_s, expiry, differences);
-  return row.id;
 }
 
 Reply existing_snapshot(Context& context, VolumeSnapshot request) {
   SP_TRY(const map::Volume* const volume, context.volume(request.volume));
-  Differences differences;
-  SP_TRY(const VolumeId id, compare_snapshot(context, {volume->id, request.name, request.tags},
-                                             request.expiry, differences));
+  SP_TRY(const VolumeId id, snapshot_with_name(context, request.name));
   if (id == 0) return nothing_exists;
+  Differences differences;
+  compare_snapshot(context.map(), id, {volume->id, request.name, request.tags}, request.expiry,
+                   differences);
   return differences.verdict(fmt::format("snapshot '{}'", request.name),
                              snapshot_answer(context.map(), id));
 }
@@ -136,24 +140,41 @@ Result<map::OpenCut::Item> read_group_item(Context& context, const Value& elemen
   return map::OpenCut::Item{(*volume)->id, name.value_or(""), item.tags};
 }
 
-// Snapshots that were taken one by one are not of one moment.
+// 0: there is none.
+VolumeId snapshot_of_moment(const Context& context, VolumeId volume, int64_t created_ms) {
+  const map::Map& map = context.map();
+  for (const VolumeId id : snapshots_taken_of(map, context.index(), volume))
+    if (map.volumes.at(id).created_ms == created_ms && is_shown(map, id) && context.sees(id))
+      return id;
+  return 0;
+}
+
+// Snapshots that were taken one by one are not of one moment. One without a name is found by that.
 Reply existing_group_snapshot(Context& context, VolumesGroupSnapshot request) {
   const map::Map& map = context.map();
-  Differences differences;
+  std::vector<map::OpenCut::Item> items;
   std::vector<VolumeId> ids;
+  const map::Volume* named = nullptr;
   for (const Value& element : request.volumes.received.elements()) {
     auto item = read_group_item(context, element);
     if (!item.ok()) return nothing_exists;
     item->tags.insert(request.tags.begin(), request.tags.end());
-    SP_TRY(const VolumeId id, compare_snapshot(context, *item, request.expiry, differences));
-    if (id == 0) return nothing_exists;
+    SP_TRY(const VolumeId id, snapshot_with_name(context, item->name));
+    if (named == nullptr && id != 0) named = &map.volumes.at(id);
+    items.push_back(*item);
     ids.push_back(id);
-    if (map.volumes.at(id).created_ms != map.volumes.at(ids.front()).created_ms)
-      differences.add_sentence(fmt::format("'{}' is of another moment", item->name));
   }
-  if (ids.empty()) return nothing_exists;
-  return differences.verdict(fmt::format("snapshot '{}'", map.volumes.at(ids.front()).name),
-                             group_answer(map, ids));
+  if (named == nullptr) return nothing_exists;
+  Differences differences;
+  for (size_t i = 0; i < items.size(); ++i) {
+    if (items[i].name.empty())
+      ids[i] = snapshot_of_moment(context, items[i].volume, named->created_ms);
+    if (ids[i] == 0) return nothing_exists;
+    compare_snapshot(map, ids[i], items[i], request.expiry, differences);
+    if (map.volumes.at(ids[i]).created_ms != named->created_ms)
+      differences.add_sentence(fmt::format("'{}' is of another moment", items[i].name));
+  }
+  return differences.verdict(fmt::format("snapshot '{}'", named->name), group_answer(map, ids));
 }
 
 Reply volumes_group_snapshot(Context& context, VolumesGroupSnapshot request, Fields& faults) {

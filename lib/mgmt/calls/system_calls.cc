@@ -124,12 +124,19 @@ Reply system_add(Context& context, SpSystemAdd request) {
 Reply existing_member(Context& context, SpSystemAdd request) {
   SP_TRY(const map::MemberCard card, read_card(request.card));
   const map::MemberList& list = context.map().system_members;
-  if (card.membership != 0 || card.id == context.map().cluster.id ||
-      is_silent(context.core(), card.id) || !map::with_restored(list, card))
+  if (card.membership != 0 || card.id == context.map().cluster.id || !list.contains(card.id))
+    return nothing_exists;
+  if (list.at(card.id).state != map::MemberState::joining &&
+      (is_silent(context.core(), card.id) || !map::with_restored(list, card)))
     return nothing_exists;
   const std::string& name = list.at(card.id).name;
   Differences differences;
   differences.add("its name", name, request.name.value_or(name));
+  if (const map::MemberContact& known = list.at(card.id).contact;
+      known.version <= card.contact.version) {
+    differences.add("its addresses", known.addresses, card.contact.addresses);
+    if (known.keys != card.contact.keys) differences.add_sentence("it has other keys");
+  }
   return differences.verdict(fmt::format("member '{}'", name), member_added(context, card));
 }
 

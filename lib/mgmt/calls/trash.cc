@@ -219,7 +219,7 @@ Reply delete_named(Context& context, Result<const map::Volume*> found, Kind kind
                                                                  : 0;
   for (uint32_t n = 0; n < detaches && user_of(context.map(), id) != nullptr; ++n)
     SP_AWAIT_CHECK(detach_for_deletion(context, id, request));
-  SP_AWAIT_CHECK(wait_until_detached(context, id));
+  SP_AWAIT_CHECK(wait_until_detached(context, id, detaches != 0));
   const auto deletion = [&context, id, at_once = request.now] {
     return commit_deletion(context, id, deletion_of(context, id, at_once));
   };

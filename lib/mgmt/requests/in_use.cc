@@ -89,12 +89,12 @@ Status check_not_exported(Context& context, VolumeId volume) {
                       fmt::format("'{}' is {}: {}", name, exported_text(map, volume), advice));
 }
 
-Task<Status> wait_until_detached(Context& context, VolumeId volume) {
+Task<Status> wait_until_detached(Context& context, VolumeId volume, bool has_detached) {
   SP_CO_CHECK(check_not_exported(context, volume));
   const auto user = [&context, volume] { return user_of(context.map(), volume); };
   if (user() == nullptr) co_return {};
-  const bool leaves =
-      !context.careful() && user()->leaves() && is_up(context.map(), user()->client);
+  const bool leaves = (has_detached || !context.careful()) && user()->leaves() &&
+                      is_up(context.map(), user()->client);
   if (leaves || context.map().service_of(user()->client).instance != 1) {
     SP_CO_CHECK(context.check_may_wait());
     const auto is_free = [user] { return user() == nullptr; };

@@ -18,6 +18,7 @@ Status check_not_exported(Context& context, VolumeId volume);
 // Succeeds when nobody has it attached. The error names the host and what to do. A killed process
 // counts as a user until its beacon reports it, which takes up to a second, so this waits briefly
 // for processes. A driver's request also waits for a client that is detaching the volume.
-Task<Status> wait_until_detached(Context& context, VolumeId volume);
+// `has_detached`: this request has asked the clients to let go, so it waits under all rules.
+Task<Status> wait_until_detached(Context& context, VolumeId volume, bool has_detached = false);
 
 }  // namespace sp::mgmt

@@ -28,9 +28,17 @@ bool changes_pairs(const map::Map& map, const map::SetBucket& set) {
   });
 }
 
-bool has_changed_rows(const state::Draft& draft) {
-  uint64_t hash_change = 0;
-  return !draft.changes(hash_change).empty();
+// A repeated attachment only asks the client to confirm its device.
+bool alters_rows(const state::Draft& draft, const std::vector<map::Change>& changes) {
+  size_t confirmations = 0;
+  for (const auto& [key, before] : draft.rows_before().of<map::Attachment>()) {
+    const auto* const row = draft.find<map::Attachment>(key);
+    if (!before || row == nullptr || before->state != map::AttachmentState::ready) continue;
+    map::Attachment asked = *before;
+    asked.state = map::AttachmentState::requested;
+    confirmations += map::encode_value(asked) == map::encode_value(*row) ? 1 : 0;
+  }
+  return changes.size() > confirmations;
 }
 
 // The leading beacon judges this by who answers it (beacon/leader_nodes.cc). A dry run has only
@@ -84,7 +92,9 @@ bool would_change(Core& core, const map::Command& command) {
   const state::Draft::VolumeNames no_names;
   state::Draft draft(const_cast<Map&>(core.map()), no_names, nullptr, nullptr,
                      &core.index().tenants());
-  const bool changes = !state::apply(draft, command).ok() || has_changed_rows(draft);
+  uint64_t hash_change = 0;
+  const bool changes =
+      !state::apply(draft, command).ok() || alters_rows(draft, draft.changes(hash_change));
   draft.roll_back();
   return changes;
 }
@@ -106,6 +116,7 @@ struct Rehearsal::Copy {
     uint64_t hash_change = 0;
     const std::vector<map::Change> changed = draft.changes(hash_change);
     index.follow(map, changed);
+    const bool changes = counts && alters_rows(draft, changed);
     const auto& volumes = draft.rows_before().of<map::Volume>();
     for (const auto& [id, before] : volumes)
       if (before) ids.erase(before->name);
@@ -113,7 +124,7 @@ struct Rehearsal::Copy {
       if (map.volumes.contains(id)) ids[map.volumes.at(id).name] = id;
     // One that is refused leaves something to wait for, which ends the rehearsal.
     for (const map::Command& next : commands_that_follow(draft)) (void)apply(next);
-    return counts && !changed.empty();
+    return changes;
   }
 
   map::Map map;

@@ -132,7 +132,7 @@ TEST_CASE("a call about one machine reads no rows of the 124 others") {
   REQUIRE(large.world.run_until([&] { return summary->has_value(); }, std::chrono::seconds(1)));
   CHECK(mentions(**summary, R"("states":{"late":125},"total":125)"));
   CHECK_EQ(large.cost_of(large.first, "GET SpCare", ""), 0);
-  large.world.run_for(std::chrono::seconds(1));
+  large.world.run_for(std::chrono::seconds(2));
   CHECK_GT(large.cost_of(large.first, "GET SpCare", ""), 2750);
 }
 

@@ -8,24 +8,33 @@ namespace {
 using Texts = SampleWalk::Texts;
 
 // They ask a server, or leave a wish that the bench fulfils at once.
-const std::set<std::string_view> acting_outside_map = {
-    "DiskPack", "DiskRetrim", "SpDiskJournal", "SnapshotFromRemote", "SnapshotsRemoteUnexport"};
+const std::set<std::string_view> acting_outside_map = {"DiskPack",
+                                                       "DiskRetrim",
+                                                       "SpDiskJournal",
+                                                       "SnapshotFromRemote",
+                                                       "SnapshotsRemoteUnexport",
+                                                       "VolumeFromRemote"};
 // Each request means one more.
 const std::set<std::string_view> counting_calls = {
-    "DiskScrubStart", "SpDiskRetest",       "SpNodesReload",       "SpPointRevert",
-    "SpTokenRotate",  "VolumeBackup",       "VolumeRevert",        "VolumeCreate",
-    "VolumeSnapshot", "VolumesGroupBackup", "VolumesGroupSnapshot"};
+    "DiskScrubStart",    "SpDiskRetest",       "SpNodesReload",        "SpPointRevert",
+    "SpTokenRotate",     "VolumeBackup",       "VolumeRevert",         "VolumeCreate",
+    "VolumeSnapshot",    "VolumesGroupBackup", "VolumesGroupSnapshot", "SpDiskAllowReads",
+    "SpSecretKeyRecover"};
 // Secrets cannot be read back. The others say how a creation is done.
-const std::set<std::string_view> no_settings = {
-    "secret", "targetSecret", "publicKey", "validSeconds", "force", "erase", "trustContent"};
+const std::set<std::string_view> no_settings = {"secret",       "targetSecret", "publicKey",
+                                                "validSeconds", "force",        "erase",
+                                                "trustContent", "dryRun"};
 
 // False means the same as a missing member.
 const std::set<std::string_view> only_flags = {"ownHandles", "fixed"};
 
-// Without the versions of buckets, which rise with each command.
+// Without the versions of buckets, which rise with each command, and without the answers of
+// clients.
 std::vector<std::byte> content_of(map::Map map) {
   map.index = 0;
   for (auto& [name, bucket] : map.buckets) bucket.version = 0;
+  for (auto& [key, row] : map.attachments)
+    if (row.state == map::AttachmentState::requested) row.state = map::AttachmentState::ready;
   return map::encode(map, true);
 }
 
@@ -92,15 +101,17 @@ class Agreement : public ChangeWalk {
     afterwards([&] {
       INFO("repeated");
       const Answer again = dry_and_real(sample, "file", true);
-      const bool counts = counting_calls.contains(sample.call->name()) ||
-                          acting_outside_map.contains(sample.call->name()) ||
-                          sample.body.find("sizeAdd") != std::string::npos;
+      const bool counts =
+          counting_calls.contains(sample.call->name()) ||
+          acting_outside_map.contains(sample.call->name()) ||
+          sample.body.find("sizeAdd") != std::string::npos ||
+          sample.body.find(R"("ro":[2],"force":true)") != std::string::npos;  // it fences again
       if (!counts) CHECK_FALSE(again.changed());
     });
   }
 
   Answer dry_and_real(const Sample& sample, const std::string& role, bool careful) {
-    INFO(role, careful ? " careful" : " driver");
+    INFO(role, std::string(careful ? " careful" : " driver"));
     const std::vector<std::byte> before = content();
     const Answer dry = post(sample, "DryRun/", role, careful);
     CHECK(dry.content == before);

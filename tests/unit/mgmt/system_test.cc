@@ -74,6 +74,7 @@ struct SystemBench : TokenBench {
       const std::shared_ptr<ScriptedLinks>& links_in = std::make_shared<ScriptedLinks>())
       : TokenBench({.links = links_in}), links(links_in), self(member.row.cluster.id) {
     links->script = [](const MemberQuestion&) { return member_says(); };
+    tells_changes = true;
     member.changed = [this] {
       api->follow_names(std::exchange(changes, {}));
       api->map_changed();

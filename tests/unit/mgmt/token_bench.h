@@ -23,8 +23,9 @@ struct TokenBench : StateBench {
     const size_t space = line.find(' ');
     return {line.substr(0, space), std::string(path_prefix) + line.substr(space + 1), json, token};
   }
+  bool tells_changes = false;
   Value answer(const Request& request) {
-    api->follow_names({});  // a test may have changed the map by itself
+    if (!tells_changes) api->follow_names({});  // a test may have changed the map by itself
     std::optional<Response> response;
     api->handle(request, [&response](Response given) { response = std::move(given); });
     REQUIRE(world.run_until([&] { return response.has_value(); }, std::chrono::minutes(10)));

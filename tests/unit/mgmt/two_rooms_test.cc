@@ -161,7 +161,7 @@ TEST_CASE("two rooms: a lost room is one finding") {
                                 "room east serves alone; nodes 3, 4 do not answer");
   CHECK(lost["urgent"].boolean_or_false());
   CHECK(bench.findings("FAULT-SETS-DOWN").empty());
-  bench.only("NODE-DOWN", "quorum hangs");
+  bench.only("NODE-DOWN", "one more voting node fails");
   for (const NodeId node : {3, 4}) bench.set_vote(node, false);
   CHECK(bench.findings("ROOM-SETUP").empty());
 }

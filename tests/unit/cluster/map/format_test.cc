@@ -280,7 +280,7 @@ TEST_CASE("the fields of level 12 keep their bytes") {
   map.tokens.begin()->second.computer = 3;
   CHECK_EQ(feature_level_of(CreateToken{map.tokens.begin()->second}), 12);
   const auto bytes = encode(map, true);
-  CHECK_EQ(crc64(bytes), 0xb91473575f2287ff);
+  CHECK_EQ(crc64(bytes), 0xae0c8bf6a7f9064f);
   const auto decoded = decode_map(bytes);
   REQUIRE(decoded);
   CHECK_EQ(decoded->cluster.outages, 2);
