@@ -187,6 +187,14 @@ stop_nodes() { # signal, node...
     [ -n "$only" ] || for name in $(holders "$dir/state$node/block"); do kill -9 "$name" 2>/dev/null || true; done
   done
   await_ends ${pids[@]+"${pids[@]}"}
+  [ "$signal" != KILL ] || [ "${only:-serve}" != serve ] || await_free_disks "$@"
+}
+# The kernel closes the files of a killed server a moment after its end.
+await_free_disks() { # node...
+  local node disk
+  for node in "$@"; do
+    for disk in "$(disk_path "$node")"??; do [ ! -f "$disk" ] || flock --shared --wait 5 "$disk" true || true; done
+  done
 }
 await_ends() { # pid...
   local pid deadline=$((SECONDS + 15))

@@ -217,7 +217,7 @@ sp-volume freeze empty >/dev/null
 storpool_call() { curl -fsS -H "Authorization: Storpool v1:$(cat ops.token)" --data "$2" "http://127.0.0.$active:$((port + 1))/ctrl/1.0/$1" >/dev/null; }
 storpool_call VolumeRevert/web '{"toSnapshot":"empty","now":true}'
 intruder sp-volume delete logs --now --yes >/dev/null
-printf '[policy:gold]\nevery = 1h\nlast = 1\n' | expect 0 intruder sp-vcctl config set -
+printf '[policy:gold]\nevery = 1h\nlast = 1\n[policy:p]\nmode = no\n' | expect 0 intruder sp-vcctl config set -
 for _ in 1 2; do intruder sp-vcctl take vmid=17 >/dev/null; done
 expect 0 intruder sp-vcctl run --yes
 intruder sp-volume update web --tag vc-policy=no >/dev/null

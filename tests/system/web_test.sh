@@ -242,6 +242,7 @@ shows "$first_cells.join() === 'after-the-move' && /Warning|Critical/.test(text(
 
 # --- without a quorum nothing is green ------------------------------------------------------------------
 go ''
+shows "one('#space .known') && all('.disk').length === 6"
 cluster kill "$first"
 shows "one('#health.critical') && text('.findings').includes('NO-QUORUM') && all('.disk.unknown').length === 6 && one('#space .stale') && !one('.ok')"
 picture no-quorum
