@@ -141,7 +141,7 @@ sp-scrub continue "${disks[2]}" >/dev/null
 for node in 2 3; do cluster stop "$node" --only serve >/dev/null; done
 wait_for '[ "$(sp-status --json | jq .servers.up)" = 1 ]'
 [[ $(sp-scrub start --wait) = *'skipped disks that were down'* ]] || fail "a scrub does not name skipped disks"
-begin_waiting 'left: [1-9][0-9]* disk sets' "sp-disk drain ${disks[0]} --force --wait"
+begin_waiting 'its copies cannot leave while disks .* are down' "sp-disk drain ${disks[0]} --force --wait"
 sp-disk drain "${disks[0]}" --cancel >/dev/null
 ends_with 1 "sp-disk: the drain of disk ${disks[0]} was cancelled"
 begin_waiting '(warning|critical); tasks: ' "sp-status --wait healthy --timeout 120s"
