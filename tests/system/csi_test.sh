@@ -13,7 +13,7 @@ shown() { sp-volume list --json | jq -r ".[] | select(.name == \"k8s-$1\") | $2"
 mib_of() { df -BM --output=size "$1" | tail -n 1 | tr -dc 0-9; }
 
 part_life() {
-  create web 300 xfs '' "parameters: {iops: '50000', write-bandwidth: 2G, 'csi.storage.k8s.io/pvc/name': 'www'}"
+  create web 300 xfs '' "parameters: {iops: '50000', 'write-bandwidth': '2G', 'csi.storage.k8s.io/pvc/name': 'www'}"
   same "$(shown web '"\(.iops) \(.writeBw) \(.tags["csi-claim"]) \(.tenant)"')" "50000 2147483648 www k8s" "the new volume"
   attach web 1
   same "$(answer .context.emptyBytes)" $((300 * mib)) "the report on a new volume"

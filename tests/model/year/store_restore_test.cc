@@ -266,7 +266,7 @@ TEST_CASE("a prune leaves a point whose fetch was interrupted, or whose copy is 
   shop.add_chain(2);
   Shop::run_care(shop.berlin);
   const ListedPoint old = shop.backups.listed()[1];
-  shop.backups.steps_left = 3;
+  shop.backups.steps_left = 2;
   REQUIRE(!shop.backups.fetch(shop.berlin, old.id, true).ok());
   shop.backups.prune(shop.berlin);
   const auto fetched = shop.backups.fetch(shop.berlin, old.id, true);
