@@ -8,13 +8,13 @@ count() { "$@" --format=tsv --no-header | wc -l; }
 
 # Those of a page, one after the other. Where ssh goes is the other cluster; attaching is the affair of other tests.
 replay() { # page
-  awk '/^\.Sh/ { on = /EXAMPLES/ } on && /^\.Ed/ { text = 0 } text { gsub(/\\e/, "\\"); print } on && /^\.Bd/ { text = 1 }' "$root/man/$1" >"$dir/replay"
+  awk '/^\.Sh/ { on = /COMMON TASKS|EXAMPLES/ } on && /^\.Ed/ { text = 0 } text { gsub(/\\e/, "\\"); print } on && /^\.Bd/ { text = 1 }' "$root/man/$1" >"$dir/replay"
   [ -s "$dir/replay" ] || fail "no examples in $1"
   mkdir -p "$dir/work"
   (cd "$dir/work" && other=$dir/there/sp.toml bash -euo pipefail -c 'sp-attach() { :; }; ssh() { shift; SP_CONFIG=$other "$@"; }; . "$0"' "$dir/replay" >"$dir/replay.log" 2>&1) ||
     fail "$1: $(tail -n 3 "$dir/replay.log")"
 }
-sp-template create flash --place-all demo >/dev/null
+for template in default flash; do sp-template create "$template" --place-all demo >/dev/null; done
 replay sp-volume.8
 for volume in web1 db log; do sp-volume create "$volume" --template demo --size 64M >/dev/null; done
 replay sp-snap.8

@@ -42,9 +42,17 @@ localize() {
 run_block() { # the section of the next block
   blocks_run=$((blocks_run + 1))
   [ "$(sed -n "${blocks_run}p" "$dir/sections")" = "$1" ] || fail "block $blocks_run of the guide is not in the section $1"
-  localize "$dir/blocks/$blocks_run" >"$dir/block.sh"
+  run_file "$1" "$dir/blocks/$blocks_run"
+}
+# An example of a man page that continues with the cluster of the guide.
+run_example() { # page, heading, number of the block
+  example "$@" >"$dir/example"
+  run_file "$2" "$dir/example"
+}
+run_file() { # section, file
+  localize "$2" >"$dir/block.sh"
   ! grep -E "(^|[ <>=:,'\"])/" "$dir/block.sh" || fail "$1: this path has no local replacement"
-  echo "$SECONDS s: $1: $(head -n 1 "$dir/blocks/$blocks_run")"
+  echo "$SECONDS s: $1: $(head -n 1 "$2")"
   . "$dir/block.sh" >"$dir/block.log"
 }
 trap 'echo "$name: in or after block $blocks_run, this failed: $BASH_COMMAND" >&2' ERR
@@ -299,11 +307,11 @@ run_block Grow
 
 # The disks that serve each disk set of the volume, the primary first.
 served_by() { sp-volume info db1-data --format=tsv --no-header | awk -v disks="^$1\$" '$2 !~ disks { other = 1 } END { exit other || !NR }'; }
-run_block 'Give a volume a home'
+run_example sp-template.8 'Giving a volume a home' 1
 sp-status --wait healthy --timeout 60s >/dev/null
 sp-volume import db1-log "$dir/monday" --template db1 >/dev/null
 served_by '202,...,...'
-run_block 'Give a volume a home'
+run_example sp-template.8 'Giving a volume a home' 2
 served_by '401,...,...'
 cluster kill 4 --only serve
 holds db1-log monday
@@ -311,7 +319,7 @@ ssh delta 'systemctl start sp-serve@1'
 wait_for "is_up 401 && served_by '401,...,...'"
 cluster kill 4 --only serve
 wait_for '! is_up 401'
-run_block 'Give a volume a home'
+sp-template update db1 --place-tail on-beta >/dev/null
 wait_for "served_by '202,[13]01(,[13]01)?'"
 holds db1-log monday
 ssh delta 'systemctl start sp-serve@1'
@@ -350,7 +358,7 @@ sed -i 's/^\[node\.[12]\]$/&\nroom = "east"/; s/^\[node\.[34]\]$/&\nroom = "west
 run_block 'Two rooms'
 printed '^room +west: 2 of 2 nodes up'
 ! grep ROOM-SETUP "$dir/block.log" || fail "the converted cluster would not survive the loss of a room"
-run_block 'Two rooms'
+run_example sp-rooms.7 'WORK ON A ROOM' 1
 printed 'room west is in maintenance'
 holds web1 tuesday
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# rooms_test.sh [PART...]: two rooms meet each failure that the guide and sp-guarantees(7) list for them. `make soak` runs it, as root.
+# rooms_test.sh [PART...]: two rooms meet each failure that sp-rooms(7) and sp-guarantees(7) list for them. `make soak` runs it, as root.
 # Each node has a network namespace: 1 and 2 in the room east, 3 and 4 in west, and the witness 5. Each room writes and verifies a volume of its own, and its half of
 # a shared one. No request may fail. The script prints the longest pause of the writes for each failure. PAUSE_MS=2000 also checks that for the loss of a room.
 # shellcheck disable=SC1091,SC2016,SC2034,SC2154 # what network.sh sets and uses
