@@ -76,6 +76,11 @@ cli::AnyCall update_call(const cli::Remote& remote, const Values& v) {
 int update(cli::Remote& remote, const Values& v) {
   const int code =
       remote.change(update_call(remote, v), fmt::format("template {} updated", v.name));
+  if (code == cli::exit_done && remote.dry_run && v.copies && !v.confirmation.yes) {
+    const auto row = remote.get("VolumeTemplateDescribe/" + api::path_part(v.name));
+    if (row.ok() && std::cmp_less(*v.copies, (*row)["replication"].integer_or_zero()))
+      fmt::print(stderr, "note: this deletes copies, so the real change needs --yes\n");
+  }
   if (code != cli::exit_done || !v.erasure.settings() || v.erasure.rate) return code;
   const std::string name = v.rename.empty() ? v.name : v.rename;
   if (const auto row = remote.get("VolumeTemplateDescribe/" + api::path_part(name));

@@ -4,9 +4,10 @@
 #   ansible-playbook -i node1, play.yml --check    # report each difference
 #   ansible-playbook -i node1, play.yml            # correct them
 #
-# The play deletes nothing that the files do not name, except the hosts of an export. It fails at a
-# difference that no update corrects, such as the role of a token. With --check, the cluster judges
-# each step by its present state, so a step fails if it needs an object that is still to be created.
+# The placement group must exist. The play replaces all policies, the networks of a host and the
+# hosts of an export, and deletes nothing else. It fails at a difference that no update corrects,
+# such as the role of a token, or that needs --yes. With --check, the cluster judges each step by
+# its present state, so a step fails if it needs an object that is still to be created.
 - name: Configure the cluster
   hosts: all
   run_once: true
@@ -49,8 +50,7 @@
       loop: "{{ sp_target_groups }}"
 
     - name: Hosts of exports
-      ansible.builtin.include_tasks: object.yml
-      vars: { create: [sp-target, add-host], update: [sp-target, update-host] }
+      ansible.builtin.include_tasks: host.yml
       loop: "{{ sp_target_hosts }}"
 
     - name: Exports

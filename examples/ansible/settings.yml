@@ -27,7 +27,7 @@ sp_target_groups:
 
 sp_target_hosts:
   - name: nqn.2026-01.com.example:db1
-    settings: [--network=192.0.2.21]
+    networks: [192.0.2.21/32]
 
 sp_exports:
   - volume: db

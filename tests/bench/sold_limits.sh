@@ -15,7 +15,7 @@ sp-attach device >/dev/null
 for node in 1 2 3; do
   sp-attach host$node --node $node --socket "$work/host$node" >/dev/null 2>&1 &
   attachers[$node]=$!
-  until [ -S "$work/host$node" ]; do kill -0 $! && sleep 0.1; done
+  until [ -S "$work/host$node" ]; do kill -0 $!; sleep 0.1; done
 done
 
 load() { # volume, options of fio...: its JSON

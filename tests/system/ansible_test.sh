@@ -24,13 +24,14 @@ sed 's/daily = 7/daily = 1/' "$root/examples/ansible/policies.conf" | sp-vcctl c
 sp-tenant update acme --max-size 2T
 sp-token update acme-portal --networks none
 sp-volume update db --tag vc-policy=no
-sp-target update-host nqn.2026-01.com.example:db1 --remove-network 192.0.2.21
+sp-target update-host nqn.2026-01.com.example:db1 --remove-network 192.0.2.21 --network 192.0.2.99
 sp-target add-host nqn.2026-01.com.example:stranger
 sp-target export db --host nqn.2026-01.com.example:stranger --all-hosts
 sp-target unexport db --host nqn.2026-01.com.example:db1
 same "$(play --check)" "changed=8 failed=0" "the check of the drifts"
 same "$(play)" "changed=8 failed=0" "the correction of the drifts"
 same "$(play --check)" "changed=0 failed=0" "the check after the correction"
+same "$(sp-target hosts --json | jq -c '[.[].networks[]]')" '["192.0.2.21/32"]' "the networks of the hosts"
 same "$(cat "$dir/acme-portal.token")" "$secret" "the secret of the token"
 
 # No update changes the role of a token.

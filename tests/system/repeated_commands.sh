@@ -42,6 +42,7 @@ twice 5 sp-token rotate portal
 created --tag=vc-policy=gold sp-volume create one --template demo --size 16M --tag a=1
 twice false sp-volume update one --iops 100
 twice false sp-volume resize one 64M
+same "$(outcome sp-volume resize one 32M --dry-run)" true "the dry run of a shrink"
 twice false sp-tenant assign acme one
 twice false sp-tenant release one
 created --delete-after=1h sp-snap create one@night

@@ -131,8 +131,9 @@ Policy read_policy(Keys& keys, const Config& config, const std::vector<std::stri
   policy.objective_s = keys.seconds("objective", policy.every_s).value_or(2 * policy.every_s);
   policy.after_delete_s = keys.seconds("after-delete");
   policy.remote_after_delete_s = keys.seconds("remote.after-delete");
-  policy.locked_s = keys.seconds("locked", locked_s_min).value_or(0);
-  if (policy.locked_s > locked_s_max) keys.fault("locked", "at most 366d");
+  policy.locked_s = keys.seconds("locked").value_or(0);
+  if (policy.locked_s != 0 && (policy.locked_s < locked_s_min || policy.locked_s > locked_s_max))
+    keys.fault("locked", "give 1m to 366d, or 0 for no lock");
   read_tier(keys, policy);
   read_freeze(keys, policy);
   return policy;

@@ -318,7 +318,8 @@ Task<Result<Reverted>> revert(Session session, Chosen& chosen, bool is_dry_run, 
   Reverting reverting(session, chosen, part, keeps_undo);
   SP_AWAIT_CHECK(reverting.check());
   if (chosen.point->may_lack_data())
-    session.warn("this point may lack blocks, because its template has lost data; see sp-disk(8)");
+    session.warn(
+        "this point may lack blocks, because its template has lost data; see sp-recovery(7)");
   if (const std::string why = care::unfrozen_reason_of(*chosen.point); !why.empty())
     session.warn(care::unfrozen_warning(why));
   Reverted done = reverting.plan();

@@ -30,7 +30,8 @@ bool describes_point(std::string_view key) {
 std::string lock_time_text(int64_t seconds) {
   const int64_t minutes = seconds / 60;
   if (minutes < 120) return fmt::format("{}m", minutes);
-  return fmt::format("{}h", (minutes + 59) / 60);
+  if (minutes < 48 * 60) return fmt::format("{}h", minutes / 60);
+  return fmt::format("{}d", minutes / (24 * 60));
 }
 
 }  // namespace

@@ -63,7 +63,10 @@ struct TokenDeeds {
   io::TaskLock writing;
 };
 
-bool has_had_snapshot(const map::Map& map, VolumeId id) { return map::layer_of(map, id) != id; }
+// A volume that a revert has created has the points of the one whose place it takes.
+bool has_had_snapshot(const map::Map& map, VolumeId id) {
+  return map::layer_of(map, id) != id || map.volumes.at(id).tags.contains(care::tag::id);
+}
 
 bool is_living_volume(const map::Map& map, VolumeId id) {
   return map.volumes.contains(id) && is_shown(map, id) && !map::is_snapshot(map, id);
@@ -171,6 +174,7 @@ Task<Status> store_harm(Core& core, std::string token, HarmRecord added) {
 }  // namespace
 
 TokenWatch::TokenWatch(Context& context, const map::Command& command) : context_(context) {
+  if (context.is_dry_run()) return;
   const map::Map& map = context.map();
   note_creator(context, command);
   for (const VolumeId id : deleted_by(command))

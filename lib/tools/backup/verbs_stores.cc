@@ -20,6 +20,8 @@ void print_done(const cli::Remote& remote, const Values& v, const char* what, bo
   if (remote.output.format == cli::Format::json)
     fmt::print("{{\"store\":{},\"{}\":{},{}}}\n", cli::json_quoted(v.store), what, !v.dry_run,
                cli::outcome_members(changes, v.dry_run));
+  else if (v.dry_run && !changes)
+    fmt::print("nothing would change\n");
   else
     fmt::print("store {} {}{}{}\n", v.store, v.dry_run ? "would be " : "", what, remark);
 }

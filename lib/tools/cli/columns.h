@@ -27,7 +27,7 @@ inline constexpr char snapshot[] =
     "name NAME, globalId ID, onVolume VOLUME, parentName PARENT, size SIZE size, "
     "objectsCount OBJECTS number, templateName TEMPLATE, replication COPIES number, "
     "creationTimestamp CREATED time, targetDeleteDate DELETED_AT time, tags TAGS tags, "
-    "bound BOUND boolean, keptBy KEPT_BY";
+    "bound BOUND boolean, keptBy KEPT_BY, lockedFor LOCKED_SECONDS number";
 inline constexpr char snapshots_taken[] = "snapshot SNAPSHOT, volume VOLUME, snapshotGlobalId ID";
 inline constexpr char volume_status[] =
     "name NAME, status STATUS, decreasedRedundancy DEGRADED boolean, downBytes DOWN size, "
@@ -39,7 +39,8 @@ inline constexpr char volume_space[] =
     "replication COPIES number, coded=erasure.coded CODED size";
 inline constexpr char snapshot_space[] =
     "name NAME, onVolume VOLUME, storedSize STORED size, spaceUsed FREED size, "
-    "creationTimestamp CREATED time, replication COPIES number, coded=erasure.coded CODED size";
+    "creationTimestamp CREATED time, replication COPIES number, coded=erasure.coded CODED size, "
+    "lockedFor LOCKED_SECONDS number";
 inline constexpr char space_total[] =
     "volumes VOLUMES size, snapshots SNAPSHOTS size, deleted DELETED size, storedSize STORED size, "
     "onDiskSize ON_DISKS size, trash TRASH size";

@@ -6,9 +6,9 @@ namespace sp::plan {
 
 NodeNeeds needs_of_largest_node(const Hardware& hardware) {
   constexpr uint64_t mib = 1 << 20, table_cache_bytes = 64 * mib;
-  // In bytes for each MiB of a disk: 0.8 GiB for each TiB, and 3.7 with 64 snapshots and local
-  // reads.
-  constexpr uint64_t least_per_mib = 819, most_per_mib = 3789;
+  // In bytes for each MiB of a disk: 0.8 GiB for each TiB, and 4.5 with small writes, 64
+  // snapshots and local reads.
+  constexpr uint64_t least_per_mib = 819, most_per_mib = 4608;
   const uint64_t journal_bytes =
       hardware.has_hard_disks ? (disk::journal::device_bytes_useful / mib + 1) * mib : 0;
   NodeNeeds largest;

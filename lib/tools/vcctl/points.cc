@@ -43,6 +43,7 @@ struct Told {
 
 void tell(Cluster& cluster, const Values& v, const Chosen& chosen, const Told& told) {
   if (!wants_json(cluster)) {
+    if (v.dry_run && !told.changes) return fmt::print("nothing would change\n");
     fmt::print("{}point {} of {} {}{}{}\n", v.dry_run ? "would do: " : "",
                care::time_text(told.time_s), chosen.shown, told.what,
                told.names.empty() ? "" : ": ", fmt::join(told.names, " "));

@@ -56,6 +56,7 @@ void print_report(Cluster& cluster, const keeper::Report& report, bool dry_run) 
   if (wants_json(cluster)) {
     api::Json json;
     json.begin_object().put_boolean("dryRun", dry_run);
+    json.put_boolean("changed", !report.taken.empty() || !report.deleted.empty());
     put_actions(json, "taken", report.taken);
     put_actions(json, "deleted", report.deleted);
     json.put_number("braked", report.braked).key("problems").begin_array();

@@ -11,7 +11,7 @@ namespace {
 
 int resize(Remote& remote, const PlaceValues& v) {
   const auto change = parse_size_change(v.size_text);  // checked before
-  api::VolumeUpdate request{.volume = v.name, .shrink_ok = v.shrink_ok};
+  api::VolumeUpdate request{.volume = v.name, .shrink_ok = v.shrink_ok || remote.dry_run};
   (change->relative ? request.size_add : request.size) = change->bytes;
   return remote.change(request, fmt::format("volume {} resized", v.name));
 }

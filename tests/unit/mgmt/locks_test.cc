@@ -169,6 +169,7 @@ TEST_CASE("a token that ends a policy or a lock is reported") {
   bench.done(cloud, "POST VolumeUpdate/new", "{'tags':{'vc-policy':'no'}}");
   bench.done(cloud, "POST VolumeUpdate/a", "{'tags':{'vc-policy':'p','colour':'red'}}");
   REQUIRE(bench.set_policy("locked = 2h") == "ok");
+  bench.done(cloud, "POST DryRun/VolumeUpdate/a", "{'tags':{'vc-policy':'no'}}");
   CHECK(bench.harm() == "");
   std::string who = "cloud";
   SUBCASE("a tag") { bench.done(cloud, "POST VolumeUpdate/a", "{'tags':{'vc-policy':'no'}}"); }
@@ -184,6 +185,14 @@ TEST_CASE("a token that ends a policy or a lock is reported") {
   const int64_t later_ms = bench.host.host().clock.wall_ms() + int64_t{7} * 86'400'000 + 1000;
   bench.member.cluster_time = wire::ClusterTime{later_ms, later_ms};
   CHECK(bench.harm() == "");
+}
+
+TEST_CASE("a token that ends the policy of a restored volume is reported") {
+  LockBench bench("locked = 1h");
+  bench.done(bench.first, "POST VolumeCreate",
+             TokenBench::volume("restored", ",'tags':{'vc-policy':'p','vc-id':'7.b.9'}"));
+  bench.done(bench.first, "POST VolumeUpdate/restored", "{'tags':{'vc-policy':'no'}}");
+  CHECK(bench.harm().find("the last one 'restored'") != std::string::npos);
 }
 
 TEST_CASE("a token that deletes many volumes is reported, unless they are its scratch volumes") {
