@@ -67,8 +67,10 @@ int main(int argc, char** argv) {
   auto& list = options.verb("list", "List all volumes.");
   list.text("--prefix", "TEXT", v.filter.prefix, "List only names that begin with this text.");
   v.chosen.add(list, v.filter);
-  list.run(
-      [&] { return remote.list_everywhere("VolumesList", cli::columns::volumes, "", v.filter); });
+  list.run([&] {
+    cli::note_unknown_names(remote, v.filter);
+    return remote.list_everywhere("VolumesList", cli::columns::volumes, "", v.filter);
+  });
   verb("show", "Show the properties of one volume.").run([&] {
     return remote.everywhere().show(v.call("Volume"), cli::columns::volume);
   });

@@ -8,8 +8,16 @@
 # file system, and in the snapshot below it. So the masked rows are copied to an empty volume, and
 # the clone is deleted. With PostgreSQL or MySQL, a dump and its restore replace VACUUM INTO.
 set -euo pipefail
-volume=${1:?volume} point=${2:?point} file=${3:?file} mask=${4:?mask} new=${5:?new}
-template=${6:?template} tenant=${7:-} devices=${DEVICES:-/dev/storpool}
+if [ $# -lt 6 ]; then
+  echo "usage: masked-copy.sh VOLUME POINT FILE MASK NEW TEMPLATE [TENANT]" >&2
+  exit 2
+fi
+volume=$1 point=$2 file=$3 mask=$4 new=$5 template=$6 tenant=${7:-}
+devices=${DEVICES:-/dev/storpool}
+if ! grep -qs '[[:alpha:]]' "$mask"; then
+  echo "masked-copy.sh: $mask is missing or empty: write the SQL that replaces the values" >&2
+  exit 2
+fi
 work=$(mktemp -d)
 suffix=-masking-$$
 doomed=()
@@ -32,6 +40,8 @@ clean_up() {
 
 mkdir "$work/old" "$work/new"
 trap clean_up EXIT
+# With this trap, bash waits for the running command, which keeps a file system busy.
+trap 'exit 130' HUP INT TERM
 
 # Without a tenant, the clones are in no bill and no quota, and no customer sees them.
 clones=$(sp-vcctl clone "$volume" "$point" --suffix="$suffix" --no-tenant --json)
@@ -52,6 +62,8 @@ sqlite3 -bail "$work/old/$file" <"$mask"
 # The table sqlite_stat4 has samples of indexed values.
 sqlite3 -bail "$work/old/$file" 'DROP TABLE IF EXISTS sqlite_stat4' "VACUUM INTO '$work/new/.sp'"
 mkdir -p "$(dirname "$work/new/$file")"
+chown --reference="$work/old/$file" "$work/new/.sp"
+chmod --reference="$work/old/$file" "$work/new/.sp"
 mv "$work/new/.sp" "$work/new/$file"
 
 unmount_all

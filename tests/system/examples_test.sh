@@ -102,6 +102,8 @@ same "$(listed --machine vmid=41), $(listed --tenant shop)" "vm-1 vm-2, vm-flash
 same "$(listed --tag disk --no-tenant), $(listed --tag disk=1 --template flash)" "vm-1 vm-2, vm-flash"
 expect 2 sp-volume list --tag disk=
 expect 2 sp-volume list --tenant shop --no-tenant
+expect 0 sp-volume list --tenant shpo
+grep -q "has no tenant 'shpo'" "$dir/errors" || fail "a misspelt tenant is not mentioned"
 
 # A masked copy of a customer's database, for another tenant. The customer is at its quota.
 if "$examples/local-cluster.sh" check-devices; then
@@ -109,6 +111,7 @@ if "$examples/local-cluster.sh" check-devices; then
   mkdir -p "$dir/files/var"
   sqlite3 "$dir/files/var/shop.db" "PRAGMA secure_delete = OFF; CREATE TABLE people (id, email); CREATE INDEX by_email ON people (email);
     INSERT INTO people SELECT value, 'private-' || value FROM generate_series(1, 2000); DELETE FROM people WHERE id > 1000; ANALYZE" >/dev/null
+  chmod 600 "$dir/files/var/shop.db"
   mkfs.ext4 -q -d "$dir/files" "$dir/shop.raw" 16M >/dev/null
   sp-volume import shop "$dir/shop.raw" --template demo >/dev/null
   sp-tenant create acme --max-volumes 1 >/dev/null
@@ -116,12 +119,19 @@ if "$examples/local-cluster.sh" check-devices; then
   sp-tenant assign acme shop >/dev/null
   sp-vcctl take shop >/dev/null
   masked() { "$examples/masked-copy.sh" shop before:2999-01-01 var/shop.db "$dir/mask" masked demo dev; }
+  : >"$dir/mask"
+  expect 2 masked
+  # The shell of sqlite3 stops the script halfway.
+  # shellcheck disable=SC2016
+  echo '.shell kill $(ps -o ppid= -p $PPID); sleep 0.2' >"$dir/mask"
+  expect 130 masked
   echo "UPDATE persons SET email = id;" >"$dir/mask"
   expect 1 masked
   echo "UPDATE people SET email = 'public-' || id;" >"$dir/mask"
   expect 0 masked
   sp-volume export masked "$dir/masked.raw"
   grep -qa private- "$dir/shop.raw" && ! grep -qa private- "$dir/masked.raw" || fail "the masked copy has old values"
+  debugfs -R "stat var/shop.db" "$dir/masked.raw" 2>/dev/null | grep 'Mode: *0600' >/dev/null || fail "the masked copy has another mode"
   debugfs -R "dump var/shop.db $dir/masked.db" "$dir/masked.raw" 2>/dev/null
   same "$(sqlite3 "$dir/masked.db" "SELECT count(*) FROM people WHERE email = 'public-' || id")" 1000 "masked rows"
   same "$({ sp-volume list; sp-volume deleted; } | grep -c masking)" 0 "clones that are left"

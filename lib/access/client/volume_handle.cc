@@ -10,6 +10,8 @@ namespace sp::client {
 
 namespace {
 
+constexpr io::Duration wait_counted_every = std::chrono::milliseconds(200);
+
 const char* held_text(const Throttle::Wait& wait) {
   return wait.is_of_tenant ? "held back by the limits of the tenant"
                            : "held back by the limits of the volume";
@@ -148,11 +150,17 @@ size_t VolumeHandle::held_count() const {
   return count;
 }
 
+// The waits are a part of the times of the volume's reads and writes.
+void VolumeHandle::count_wait(const Lane& lane, Call& call, io::Instant now) {
+  if (call.kind == Call::Kind::discard) return;
+  const io::Duration waited = now - call.since;
+  engine_->count_wait(lane.last_wait, waited - std::exchange(call.counted, waited));
+}
+
 void VolumeHandle::begin_first(Lane& lane, io::Instant now) {
   const auto charge = throttle_.begin(lane.first(), held_count() > lane.calls.size(), now);
   Call& call = lane.calls.front();
-  // The waits are a part of the times of the volume's reads and writes.
-  if (call.kind != Call::Kind::discard) engine_->count_wait(lane.last_wait, now - call.since);
+  count_wait(lane, call, now);
   engine_->held_since(call.since);
   begin(std::move(call));
   lane.calls.pop_front();
@@ -195,7 +203,14 @@ void VolumeHandle::let_go(io::Instant now) {
   io::Instant next = io::Instant::never();
   for (const Lane& one : lanes_)
     if (!one.calls.empty()) next = std::min(next, one.last_wait.until);
-  if (next != io::Instant::never()) timer_.arm(next - now, [this] { let_go(host_.clock.now()); });
+  if (next == io::Instant::never()) return;
+  // Otherwise a volume that a limit has stalled would look idle.
+  if (now - counted_at_ >= wait_counted_every) {
+    counted_at_ = now;
+    for (Lane& one : lanes_)
+      for (Call& call : one.calls) count_wait(one, call, now);
+  }
+  timer_.arm(std::min(next - now, wait_counted_every), [this] { let_go(host_.clock.now()); });
 }
 
 bool VolumeHandle::follow_limits() {

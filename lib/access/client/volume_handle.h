@@ -65,6 +65,7 @@ class VolumeHandle final : public Volume, public Urgency, public Withdrawal {
     Done done;
     io::Instant since;
     const BlockParts* parts = nullptr;
+    io::Duration counted{};  // of its wait
     uint64_t bytes() const { return kind == Kind::discard ? 0 : size; }
   };
   struct UrgentRange {
@@ -84,6 +85,7 @@ class VolumeHandle final : public Volume, public Urgency, public Withdrawal {
   bool follow_limits();  // false: they are the same as before
   void take(Call call);
   void begin(Call call);
+  void count_wait(const Lane& lane, Call& call, io::Instant now);
   void begin_first(Lane& lane, io::Instant now);
   void report(const TenantDebt::Report& charge, io::Instant now);
   Lane* find_free_lane(io::Instant now);
@@ -96,6 +98,7 @@ class VolumeHandle final : public Volume, public Urgency, public Withdrawal {
       {{Throttle::urgent}, {Throttle::small_reads}, {Throttle::large_reads}, {Throttle::changes}}};
   std::vector<UrgentRange> urgent_ranges_;
   std::vector<uint64_t> open_charges_;  // their ids
+  io::Instant counted_at_{};            // the waits of all calls
   io::Timer timer_;
   Lifetime lifetime_;
 };

@@ -16,7 +16,8 @@ const map::Template* requested_class(Context& context, const Schema::Tags& tags)
   const map::Template* const row = map::class_of(context.map(), tags);
   if (const auto tag = tags.find(map::class_tag);
       row == nullptr && tag != tags.end() && !tag->second.empty())
-    context.note(fmt::format("the tag qc={} names no template, so it sets no limits", tag->second));
+    context.note(
+        fmt::format("the tag qc={} names no template, so it counts as no tag", tag->second));
   return row;
 }
 
@@ -61,16 +62,28 @@ Status settle_limits(Context& context, const VolumeUpdate& request, const map::V
     const auto or_own = [&](const map::Template* row) {
       return row != nullptr || own == map.templates.end() ? row : &own->second;
     };
-    const map::Template* const after = or_own(requested_class(context, request.tags));
-    if (after != nullptr && after != or_own(map::class_of(map, volume.tags))) {
-      if (!may_set_limits(map, context.caller())) return may_not_choose_class();
+    const map::Template* const before = map::class_of(map, volume.tags);
+    const map::Template* const asked = requested_class(context, request.tags);
+    const map::Template* const after = or_own(asked);
+    const bool may_set = may_set_limits(map, context.caller());
+    // A volume that has moved names its own template to get the limits of that.
+    if (after != nullptr &&
+        (after != or_own(before) || (asked != before && asked != nullptr && may_set))) {
+      if (!may_set) return may_not_choose_class();
       update.limits = after->limits;
+      if (context.careful())
+        context.note(fmt::format("the volume gets the limits of template '{}'", after->name));
     }
   }
   const map::Limits usual = update.limits.value_or(volume.limits);
   if (request.limits_for_s) {
     const uint64_t size_bytes = update.size_bytes.value_or(volume.size_bytes);
-    SP_TRY(update.temporary, temporary_limits(context, request, usual.for_size(size_bytes)));
+    const bool has_some = volume.temporary.length_s != 0;
+    SP_TRY(update.temporary,
+           temporary_limits(context, request,
+                            has_some ? volume.temporary.rates : usual.for_size(size_bytes)));
+    if (has_some && request.limits_for_s != 0)
+      context.note("the earlier temporary limits now end together with these");
     return {};
   }
   if (!request.limits.empty()) update.limits = request.limits.on(usual);

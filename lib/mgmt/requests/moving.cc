@@ -22,6 +22,12 @@ void note_weakening(Context& context, const map::MoveVolume& move) {
   const std::string loss = map::weakening(map::protection_of(map, volume->second.group),
                                           map::protection_of(map, to->second.group));
   if (!loss.empty()) context.note(fmt::format("template '{}' has {}", to->first, loss));
+  const auto from = map.templates.find(volume->second.template_name);
+  if (from != map.templates.end() && from->second.limits != to->second.limits &&
+      volume->second.limits != to->second.limits)
+    context.note(
+        fmt::format("the volume keeps its I/O limits; the tag qc={} gives it those of the template",
+                    to->first));
 }
 
 // Yields false if the move has ended, or was handed over, meanwhile.

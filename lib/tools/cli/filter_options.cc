@@ -1,5 +1,9 @@
 #include "tools/cli/filter_options.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+
 #include "tools/cli/remote.h"
 
 namespace sp::cli {
@@ -25,6 +29,20 @@ void FilterOptions::add(Options& verb, api::ListFilter& into) {
     SP_TRY(into.tags, parse_tags(tags));
     return {};
   });
+}
+
+void note_unknown_names(Remote& remote, const api::ListFilter& filter) {
+  const auto look_up = [&remote](const char* call, const char* kind, const std::string& name) {
+    if (name.empty()) return;
+    const auto is_it = [&name](const api::Value& row) {
+      return row["name"].text_or_empty() == name;
+    };
+    if (const auto rows = remote.get(call);
+        rows.ok() && std::ranges::none_of(rows->elements(), is_it))
+      fmt::print(stderr, "note: this cluster has no {} '{}'\n", kind, name);
+  };
+  look_up("SpTenantsList", "tenant", filter.tenant.value_or(""));
+  look_up("VolumeTemplatesList", "template", filter.template_name);
 }
 
 }  // namespace sp::cli

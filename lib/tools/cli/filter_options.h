@@ -18,4 +18,8 @@ struct FilterOptions {
   void add(Options& verb, api::ListFilter& into);
 };
 
+class Remote;
+// A list would only be empty. Another member of a system may know the name, so this is no error.
+void note_unknown_names(Remote& remote, const api::ListFilter& filter);
+
 }  // namespace sp::cli

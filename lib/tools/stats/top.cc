@@ -19,7 +19,9 @@ struct Busy {
   std::string tenant, machine;
   double limited_s = 0;                      // the part of `seconds` that was spent on waiting
   std::map<std::string, double> waited_for;  // the same, by limit
-  double limited_share() const { return seconds > 0 ? std::min(limited_s / seconds, 1.0) : 0; }
+  double limited_share() const {
+    return limited_s > 0 ? limited_s / std::max(seconds, limited_s) : 0;
+  }
   double latency_s() const { return ended > 0 ? seconds / ended : 0; }
 };
 

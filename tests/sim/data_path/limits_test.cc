@@ -68,6 +68,16 @@ TEST_CASE("a limited volume stays within two per cent of its limit, also when th
   CHECK_GT(rig.ended_in(seconds(1)), 5000);
 }
 
+TEST_CASE("the wait for a limit is counted while it lasts") {
+  LimitsRig rig;
+  rig.limit(0, 10);
+  rig.load(2, 1);
+  CHECK_EQ(rig.ended_in(seconds(3)), 1);
+  meter::Snapshot seen;
+  rig.clients[0].servers->meters().describe(rig.control.map(), seen);
+  CHECK_GT(seen.volumes.at(0).figures.limits.waited_ns[map::limit::bytes], 5'000'000'000);
+}
+
 TEST_CASE("the limit of a tenant holds over three hosts, also when one or its server fails") {
   ClusterOptions options = quiet();
   options.clients = 3;

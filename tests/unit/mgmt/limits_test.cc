@@ -51,6 +51,8 @@ TEST_CASE_FIXTURE(LimitsBench, "temporary limits end by themselves, whatever the
   CHECK(has("a", usual));
   CHECK(update("{'iops':'-','limitsFor':60}") == "ok");
   CHECK(has("a", {}));
+  CHECK(update("{'readIops':7,'limitsFor':60}") == "ok");
+  CHECK(has("a", {{0, 0, 7}}));
   CHECK(update("{'limitsFor':0}") == "ok");
   CHECK(has("a", usual));
 }
@@ -69,6 +71,9 @@ TEST_CASE_FIXTURE(LimitsBench, "the tag qc gives a volume the limits of another 
   CHECK(update("{'tags':{'qc':'gold'}}") == "ok");
   CHECK(has("a", {{7, 0, 800}}));
   CHECK(done(first, "POST VolumeUpdate/a", "{'tags':{'qc':'tin'}}")["note"].text() != nullptr);
+  CHECK(has("a", {{200}}));
+  CHECK(update("{'iops':7}") == "ok");
+  CHECK(update("{'tags':{'qc':'t'}}") == "ok");
   CHECK(has("a", {{200}}));
 }
 
