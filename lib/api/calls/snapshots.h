@@ -55,6 +55,7 @@ struct VolumesGroupSnapshot {
                                  "Take snapshots of at most 256 volumes at the same moment.",
                                  needs(Role::volumes, Scope::tenants)};
   using Answer = GroupSnapshotTaken;
+  static constexpr size_t volumes_max = 256;
   struct Item {
     std::string volume{};
     Deferred<std::string> name{};  // a missing volume is reported instead of a malformed name
@@ -84,6 +85,40 @@ struct VolumeListSnapshots {
   void fields(Schema& v) {
     v.path(volume);
     v("members", members, as::optional | as::texts(listed_members_max));
+  }
+};
+
+// One page of the ranges of a snapshot. All numbers are bytes, and are whole blocks.
+struct SnapshotRanges {
+  struct Range {
+    uint64_t offset = 0, size = 0;
+    void fields(Schema& v) {
+      v("offset", offset);
+      v("size", size);
+    }
+  };
+  uint64_t size = 0;            // of the snapshot
+  uint64_t next = 0;            // where the next page starts; `size` after the last one
+  std::vector<Range> ranges{};  // ascending, without overlaps
+  void fields(Schema& v) {
+    v("size", size);
+    v("next", next);
+    v("ranges", ranges);
+  }
+};
+
+struct SpSnapshotRanges {
+  static constexpr CallInfo call{
+      "GET", "SpSnapshotRanges/{snapshot}",
+      "List the ranges of a snapshot that hold data, or that differ from another snapshot.",
+      needs(Role::viewer, Scope::tenants)};
+  using Answer = SnapshotRanges;
+  std::string snapshot{}, since{};
+  uint64_t start = 0;
+  void fields(Schema& v) {
+    v.path(snapshot);
+    v("since", since, as::optional | as::source);
+    v("start", start, as::optional | as::range(0, limits::volume_bytes_max));
   }
 };
 

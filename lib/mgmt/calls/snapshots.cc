@@ -29,8 +29,6 @@ namespace sp::mgmt {
 
 namespace {
 
-constexpr size_t snapshots_per_request_max = 256;
-
 // When a snapshot is to be deleted: Lineage::delete_at_s; nothing when the request does not say.
 std::optional<int64_t> delete_date_of(Context& context, const SnapshotExpiry& expiry,
                                       Fields& faults) {
@@ -160,9 +158,9 @@ Reply volumes_group_snapshot(Context& context, VolumesGroupSnapshot request, Fie
   SP_AWAIT_DONE(context.take_turn());
   const int64_t delete_at_s = delete_date_of(context, request.expiry, faults).value_or(0);
   const Value::Array& list = request.volumes.received.elements();
-  if (faults.has("volumes") && (list.empty() || list.size() > snapshots_per_request_max))
+  if (faults.has("volumes") && (list.empty() || list.size() > VolumesGroupSnapshot::volumes_max))
     faults.fault(fmt::format("volumes must be a list of 1 to {} objects, one a volume",
-                             snapshots_per_request_max));
+                             VolumesGroupSnapshot::volumes_max));
   SP_CO_CHECK(faults.finish());
   map::OpenCut open{.created_ms = context.time_ms()};
   for (size_t i = 0; i < list.size(); ++i) {

@@ -7,14 +7,14 @@ namespace sp::serve {
 namespace {
 
 template <class Reply>
-wire::Message message_of(const ClientRequest& request, wire::MessageType type,
-                         wire::DataStatus status, std::string text, const map::DiskSet* current) {
+wire::Message message_of(const ClientRequest& request, wire::DataStatus status, std::string text,
+                         const map::DiskSet* current) {
   Reply body;
   body.status = status;
   body.text = std::move(text);
   if (current != nullptr) body.current = *current;
   wire::Message message;
-  message.type = type;
+  message.type = reply_type(request);
   message.request = request.request;
   message.body = encode(body);
   return message;
@@ -22,17 +22,22 @@ wire::Message message_of(const ClientRequest& request, wire::MessageType type,
 
 }  // namespace
 
+wire::MessageType reply_type(const ClientRequest& request) {
+  using Type = wire::MessageType;
+  if (request.kind == ClientRequest::Kind::ask_blocks)
+    return request.is_of_mgmt ? Type::snapshot_blocks_reply : Type::ask_blocks_reply;
+  if (request.kind == ClientRequest::Kind::ask_objects)
+    return request.is_of_mgmt ? Type::snapshot_objects_reply : Type::ask_objects_reply;
+  return Type::read_reply;
+}
+
 wire::Message refusal(const ClientRequest& request, wire::DataStatus status, std::string text,
                       const map::DiskSet* current) {
-  using wire::MessageType;
   if (request.kind == ClientRequest::Kind::ask_blocks)
-    return message_of<wire::AskBlocksReply>(request, MessageType::ask_blocks_reply, status,
-                                            std::move(text), current);
+    return message_of<wire::AskBlocksReply>(request, status, std::move(text), current);
   if (request.kind == ClientRequest::Kind::ask_objects)
-    return message_of<wire::AskObjectsReply>(request, MessageType::ask_objects_reply, status,
-                                             std::move(text), current);
-  return message_of<wire::ReadReply>(request, MessageType::read_reply, status, std::move(text),
-                                     current);
+    return message_of<wire::AskObjectsReply>(request, status, std::move(text), current);
+  return message_of<wire::ReadReply>(request, status, std::move(text), current);
 }
 
 wire::OpenRequest* add_request(wire::RequestNews& news, const ClientRequest& request,

@@ -46,6 +46,7 @@ struct ClientRequest {
   bool is_promised = false;      // it waits under a guarantee (serve/guarantees.h)
   Use use = Use::growth;         // of a write, if it takes new blocks
   Wait wait = Wait::activation;  // while it is parked at a primary
+  bool is_of_mgmt = false;       // it asks about a snapshot, and has no attachment
   bool wants_grant = false;      // see serve/grants.h
   std::shared_ptr<Patch> patch;  // of a wire::PartialWrite
   Version early;                 // of a direct write
@@ -68,6 +69,8 @@ struct ClientRequest {
   uint32_t epoch() const { return is_write() ? write.epoch : read.epoch; }
 };
 
+// Of one that is no write.
+wire::MessageType reply_type(const ClientRequest& request);
 // The answer to one that is no write. `current`: a row that it did not know of, or null.
 wire::Message refusal(const ClientRequest& request, wire::DataStatus status, std::string text,
                       const map::DiskSet* current);

@@ -219,8 +219,7 @@ class Primary : public std::enable_shared_from_this<Primary> {
   // primary_blocks.cc
   void admit_blocks(ClientRequest request);
   void admit_objects(ClientRequest request);
-  void answer_question(const ClientRequest& request, wire::MessageType type,
-                       std::vector<std::byte> body);
+  void answer_question(const ClientRequest& request, std::vector<std::byte> body);
   // primary_usage.cc
   using Blocks = std::map<VolumeId, uint32_t>;
   bool add_alone(ObjectId object, Blocks& alone, uint32_t& looks);

@@ -157,7 +157,7 @@ void Primary::admit_blocks(ClientRequest request) {
   if (since != 0)
     body.changed |= from_block(map.volumes.at(since).end() / limits::block_bytes, index);
   if (const auto wait = wait_to_answer()) return park(std::move(request), *wait);
-  answer_question(request, wire::MessageType::ask_blocks_reply, encode(body));
+  answer_question(request, encode(body));
 }
 
 void Primary::admit_objects(ClientRequest request) {
@@ -193,13 +193,12 @@ void Primary::admit_objects(ClientRequest request) {
   wire::AskObjectsReply body =
       list_objects(layers_->content(), layers, request.read.object.index, known_to);
   body.stride = map::modulus_of(map, set());
-  answer_question(request, wire::MessageType::ask_objects_reply, encode(body));
+  answer_question(request, encode(body));
 }
 
-void Primary::answer_question(const ClientRequest& request, wire::MessageType type,
-                              std::vector<std::byte> body) {
+void Primary::answer_question(const ClientRequest& request, std::vector<std::byte> body) {
   wire::Message message;
-  message.type = type;
+  message.type = reply_type(request);
   message.request = request.request;
   message.body = std::move(body);
   context_.links.send(request.link, std::move(message));

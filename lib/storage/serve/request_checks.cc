@@ -27,10 +27,18 @@ std::optional<Objection> check_writer(const ClientRequest& request, const Volume
   return std::nullopt;
 }
 
+// No attachment shows that this server's map is as new as that of the sender. But each map in
+// which the snapshot is complete gives the same content.
+std::optional<Objection> check_complete_snapshot(const VolumeFacts& volume) {
+  if (volume.is_snapshot && !volume.is_held) return std::nullopt;
+  return Objection{DataStatus::not_ready, "it is no complete snapshot, by this server's map"};
+}
+
 }  // namespace
 
 std::optional<Objection> check_sender(Context& context, const ClientRequest& request,
                                       const VolumeFacts& volume) {
+  if (request.is_of_mgmt) return check_complete_snapshot(volume);
   const wire::AttachmentId& id =
       request.is_write() ? request.write.attachment : request.read.attachment;
   const VolumeFacts::Attachment* const row = volume.attachment(id.client);

@@ -13,7 +13,8 @@ struct Objection {
   const char* text;
 };
 
-// The attachment, its rights, the process, and map/volume_guards.h.
+// The attachment, its rights, the process, and map/volume_guards.h. The management service needs
+// no attachment, and may ask only about snapshots.
 std::optional<Objection> check_sender(Context& context, const ClientRequest& request,
                                       const VolumeFacts& volume);
 // The blocks must be within the volume, which exists, and on the set of the request.

@@ -45,6 +45,10 @@ void ServerImpl::handle(const Links::Peer& from, wire::Message message) {
     return answer_charge(from, message);
   if (message.type == MessageType::ask_usage && kind == ServiceKind::mgmt)
     return answer_usage(from, message);
+  if ((message.type == MessageType::snapshot_blocks ||
+       message.type == MessageType::snapshot_objects) &&
+      kind == ServiceKind::mgmt)
+    return admit_snapshot_question(from, message);
   if ((message.type == MessageType::retrim || message.type == MessageType::pack) &&
       kind == ServiceKind::mgmt)
     return start_disk_work(from, message);
@@ -170,6 +174,23 @@ void ServerImpl::answer_usage(const Links::Peer& from, const wire::Message& mess
     reply.text = "this server does not lead the set in that epoch";
   }
   answer(from.link, message.request, MessageType::usage_reply, reply);
+}
+
+// It takes its turn like the question of a client.
+void ServerImpl::admit_snapshot_question(const Links::Peer& from, const wire::Message& message) {
+  const auto body = wire::decode<wire::AskBlocks>(message.body);
+  if (!body) return context_.links.close(from.link);
+  ClientRequest request;
+  request.link = from.link;
+  request.request = message.request;
+  request.client_start = from.identity.start_id;
+  request.since = host_.clock.recent();
+  request.is_of_mgmt = true;
+  request.kind = message.type == MessageType::snapshot_blocks ? ClientRequest::Kind::ask_blocks
+                                                              : ClientRequest::Kind::ask_objects;
+  request.read = {body->set, body->epoch, body->object, 0, 1, {}};
+  request.compared_with = body->since;
+  admission_.arrive(std::move(request));
 }
 
 void ServerImpl::start_disk_work(const Links::Peer& from, const wire::Message& message) {

@@ -141,6 +141,7 @@ class ServerImpl final : public Server {
   void answer_charge(const Links::Peer& from, const wire::Message& message);
   void answer_check(const Links::Peer& from, const wire::Message& message);
   void answer_usage(const Links::Peer& from, const wire::Message& message);
+  void admit_snapshot_question(const Links::Peer& from, const wire::Message& message);
   void start_disk_work(const Links::Peer& from, const wire::Message& message);
   void answer_statistics(const Links::Peer& from, uint64_t request);
   void answer_logs(const Links::Peer& from, const wire::Message& message);

@@ -23,7 +23,7 @@ constexpr std::string_view more_of_tenants =
     "VolumeRevert SpVolumesPage SpVolumeOverview VolumeTemplatesList "
     "VolumeTemplateDescribe SpVolumesStored SpTenantUsage "
     "VolumeAcquire SpSeries VolumesAndSnapshotsList VolumesSpace SnapshotsSpace VolumesGetStatus "
-    "VolumesGetStatusQuick VolumeListSnapshots SpVolumeBlank";
+    "VolumesGetStatusQuick VolumeListSnapshots SpVolumeBlank SpSnapshotRanges";
 constexpr std::string_view more_of_drivers =
     "SpVolumeMove SpVolumeMoveCancel VolumeRebase SpPointHold SnapshotFromRemote VolumeFromRemote "
     "VolumeUpdateVag SnapshotUpdateVag SnapshotRebase VolumeBackup VolumesGroupBackup "

@@ -268,6 +268,12 @@ inline void add_of_management(std::vector<Sample>& to) {
   add(to, T::pack, Retrim{3});
   add(to, T::set_journal, SetJournal{3, "/dev/flash"});
   add(to, T::set_journal_reply, SetJournalReply{true, false, "why"});
+  add(to, T::snapshot_blocks, AskBlocks{{1, 2}, 3, {4, 5}, {6, 7}, 8});
+  add(to, T::snapshot_blocks_reply,
+      AskBlocksReply{DataStatus::fenced, BlockSet(5) << 1000, BlockSet(6), disk_set(), "why"});
+  add(to, T::snapshot_objects, AskBlocks{{2, 3}, 4, {5, 6}, {7, 8}, 9});
+  add(to, T::snapshot_objects_reply,
+      AskObjectsReply{DataStatus::damaged, 64, {1, 65}, 129, true, disk_set(), "why"});
   add(to, T::inspect_copy, InspectCopy{Inspection::blocks, {1, 2}, 3, 4, 5, {6, 7}});
   add(to, T::inspect_copy_reply,
       InspectCopyReply{true,
