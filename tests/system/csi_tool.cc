@@ -1,6 +1,6 @@
 // csi_tool SOCKET: a client of sp-csi. Each line of its input is "METHOD JSON", with a message of
-// csi.proto. It prints each answer as a line of JSON. At the first error, it prints the message and
-// exits with the status code of gRPC.
+// csi.proto. It prints each answer, also of a stream, as a line of JSON. At the first error, it
+// prints the message and exits with the status code of gRPC.
 #include <google/protobuf/util/json_util.h>
 #include <grpcpp/create_channel.h>
 #include <grpcpp/generic/generic_stub.h>
@@ -20,21 +20,31 @@ grpc::Status call(grpc::GenericStub& stub, const std::string& path, const std::s
   grpc::Slice bytes(request.SerializeAsString());
   grpc::ClientContext context;
   grpc::CompletionQueue queue;
-  grpc::ByteBuffer received;
+  void* tag = &queue;
+  const auto succeeds = [&] {
+    bool ok = false;
+    return queue.Next(&tag, &ok) && ok;
+  };
+  // On the wire, a call with one answer is a stream too. Finish() tells why a step has failed.
+  const auto stream = stub.PrepareCall(&context, path, &queue);
+  const grpc::ByteBuffer sent(&bytes, 1);
+  stream->StartCall(tag);
+  if (succeeds()) {
+    stream->WriteLast(sent, {}, tag);
+    succeeds();
+    grpc::ByteBuffer received;
+    for (stream->Read(&received, tag); succeeds(); stream->Read(&received, tag)) {
+      std::string text;
+      if (!received.DumpToSingleSlice(&bytes).ok() ||
+          !answer.ParseFromArray(bytes.begin(), static_cast<int>(bytes.size())) ||
+          !protobuf::util::MessageToJsonString(answer, &text).ok())
+        return {grpc::UNKNOWN, "the answer is malformed"};
+      std::cout << text << std::endl;
+    }
+  }
   grpc::Status status;
-  const auto reader = stub.PrepareUnaryCall(&context, path, grpc::ByteBuffer(&bytes, 1), &queue);
-  reader->StartCall();
-  reader->Finish(&received, &status, &status);
-  void* tag = nullptr;
-  bool ok = false;
-  if (!queue.Next(&tag, &ok) || !status.ok()) return status;
-  std::string text;
-  if (!received.DumpToSingleSlice(&bytes).ok() ||
-      !answer.ParseFromArray(bytes.begin(), static_cast<int>(bytes.size())) ||
-      !protobuf::util::MessageToJsonString(answer, &text).ok())
-    return {grpc::UNKNOWN, "the answer is malformed"};
-  std::cout << text << std::endl;
-  return status;
+  stream->Finish(&status, tag);
+  return succeeds() ? status : grpc::Status(grpc::UNKNOWN, "the call has no status");
 }
 
 grpc::Status call(grpc::GenericStub& stub, const std::string& method, const std::string& json) {

@@ -1,6 +1,7 @@
 // Cluster: the control API, as the controller of sp-csi uses it. It remembers nothing about
 // volumes. Thread rule: any thread. Each call borrows a client, and blocks.
 #pragma once
+#include <array>
 #include <mutex>
 
 #include "api/calls/lists.h"
@@ -36,12 +37,16 @@ class Cluster {
 
   Cluster(api::ClientOptions options, Log& to) : log(to), options_(std::move(options)) {}
 
-  // The change finds its volume in any member of a system.
-  template <class Request>
-  Result<api::AnswerOf<Request>> change(Request request, Rules rules = Rules::careful) {
+  // These two find their volumes and snapshots in any member of a system.
+  template <class Answer, class Request>
+  Result<Answer> call_anywhere(Request request, Rules rules = Rules::careful) {
     api::EncodedCall call = encode_call(std::move(request));
     call.path.insert(0, "MultiCluster/");
-    return api::decode_answer<api::AnswerOf<Request>>(Request::call, send(call, rules));
+    return api::decode_answer<Answer>(Request::call, send(call, rules));
+  }
+  template <class Request>
+  Result<api::AnswerOf<Request>> change(Request request, Rules rules = Rules::careful) {
+    return call_anywhere<api::AnswerOf<Request>>(std::move(request), rules);
   }
   // For a call that the own member answers.
   Status post(const api::EncodedCall& call);
@@ -62,6 +67,9 @@ class Cluster {
   Result<uint64_t> quota_left_bytes();  // UINT64_MAX without a quota
 
   BusyNames busy;
+  // A request for ranges holds one. Only a few requests of a tenant may wait in the management
+  // service, and attachments need these places too.
+  std::array<std::mutex, 4> range_turns;
   Log& log;
   Shares* shares = nullptr;  // null: shared file systems are not set up
 

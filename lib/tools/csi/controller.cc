@@ -59,6 +59,8 @@ void add_controller_methods(Methods& methods, Cluster& cluster) {
   add_volume_methods(methods, cluster);
   add_attachment_methods(methods, cluster);
   add_snapshot_methods(methods, cluster);
+  add_group_methods(methods, cluster);
+  add_metadata_methods(methods, cluster);
 }
 
 Status check_provided(const Cluster& cluster, const pb::Capability& capability) {

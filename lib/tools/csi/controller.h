@@ -1,6 +1,6 @@
-// The controller service of CSI. The id of a volume or snapshot is its name in the cluster, because
-// a restore keeps only that. Each call can be repeated, also by another process.
-// Thread rule: that of Methods. The Cluster outlives the table.
+// The services Controller, GroupController and SnapshotMetadata of CSI. The id of a volume or
+// snapshot is its name in the cluster, because a restore keeps only that. Each call can be
+// repeated, also by another process. Thread rule: that of Methods. The Cluster outlives the table.
 #pragma once
 #include "tools/csi/cluster_linux.h"
 #include "tools/csi/methods.h"
@@ -13,6 +13,12 @@ void add_controller_methods(Methods& methods, Cluster& cluster);
 void add_volume_methods(Methods& methods, Cluster& cluster);
 void add_attachment_methods(Methods& methods, Cluster& cluster);
 void add_snapshot_methods(Methods& methods, Cluster& cluster);
+void add_group_methods(Methods& methods, Cluster& cluster);
+void add_metadata_methods(Methods& methods, Cluster& cluster);
+
+std::string volume_of(const Row& snapshot);
+std::string group_of(const Row& snapshot);  // empty if it is in no group snapshot
+pb::OneSnapshot describe_snapshot(const Row& row);
 
 // Code::invalid unless this controller can provide such a volume.
 Status check_provided(const Cluster& cluster, const pb::Capability& capability);

@@ -7,15 +7,11 @@
 
 namespace sp::csi {
 
-namespace {
-
 // Unlike `on_volume`, the tag outlives the volume.
 std::string volume_of(const Row& snapshot) {
   const std::string tagged = value_or_empty(snapshot.tags, tag::snapshot_of);
   return tagged.empty() || tagged == as_tag_value(snapshot.on_volume) ? snapshot.on_volume : tagged;
 }
-
-bool is_recovery_point(const Row& snapshot) { return snapshot.tags.contains(care::tag::slot); }
 
 pb::OneSnapshot describe_snapshot(const Row& row) {
   pb::OneSnapshot answer;
@@ -25,8 +21,13 @@ pb::OneSnapshot describe_snapshot(const Row& row) {
   snapshot.set_bytes(static_cast<int64_t>(row.size_bytes));
   snapshot.mutable_created()->set_seconds(row.created_s);
   snapshot.set_ready(true);
+  snapshot.set_group_id(group_of(row));
   return answer;
 }
+
+namespace {
+
+bool is_recovery_point(const Row& snapshot) { return snapshot.tags.contains(care::tag::slot); }
 
 Result<pb::OneSnapshot> create_snapshot(Cluster& cluster, const pb::CreateSnapshot& request) {
   SP_TRY(const std::string id, cluster.id_for(api::NameKind::snapshot, request.name()));
@@ -55,6 +56,9 @@ Result<pb::Empty> delete_snapshot(Cluster& cluster, const pb::ById& request) {
     return Error(Code::refused, "'" + row->name +
                                     "' is a recovery point, which only sp-vcctl deletes: set "
                                     "deletionPolicy: Retain in its VolumeSnapshotContent");
+  if (const std::string group = group_of(*row); !group.empty())
+    return Error(Code::invalid, "'" + row->name + "' is part of the group snapshot '" + group +
+                                    "': delete the VolumeGroupSnapshot");
   return done_or_missing(cluster.change(api::SnapshotDelete{request.id()}));
 }
 

@@ -5,6 +5,7 @@
 
 #include "api/calls/volumes.h"
 #include "cluster/map/share_options.h"
+#include "platform/base/reason.h"
 #include "tools/csi/controller.h"
 #include "tools/csi/names.h"
 #include "tools/csi/requests.h"
@@ -113,7 +114,7 @@ Result<pb::OneVolume> create_volume(Cluster& cluster, const pb::CreateVolume& re
   SP_CHECK(check_not_empty_and_read_only(request));
   VolumeSettings settings;
   SP_CHECK(settings.read(request.parameters()));
-  SP_CHECK(settings.read(request.mutable_parameters()));
+  SP_CHECK(settings.read_mutable(request.mutable_parameters()));
   SP_TRY(const std::string id, cluster.id_for(api::NameKind::volume, request.name()));
   SP_TRY(const auto hold, cluster.busy.hold(id));
 
@@ -168,29 +169,52 @@ Result<pb::Size> expand_volume(Cluster& cluster, const pb::ExpandVolume& request
   return answer;
 }
 
+Result<VolumeSettings> wanted_change(Cluster& cluster, const Parameters& parameters) {
+  VolumeSettings settings;
+  SP_CHECK(settings.read_mutable(parameters));
+  if (!settings.template_name.empty()) SP_CHECK(find_template(cluster, settings.template_name));
+  return settings;
+}
+
+// Kubernetes lets the user take back a change only after INVALID_ARGUMENT. That code also promises
+// that the call has changed nothing, so only its first change may be explained in this way.
+Error as_unsupported(const Error& error) {
+  return error.reason() == Reason::forbidden ? Error(Code::invalid, error.message()) : error;
+}
+
 Result<pb::Empty> modify_volume(Cluster& cluster, const pb::ModifyVolume& request) {
   SP_TRY(const auto hold, cluster.busy.hold(request.id()));
   SP_CHECK(cluster.volume(request.id()));
-  VolumeSettings settings;
-  SP_CHECK(settings.read(request.parameters()));
-  // Kubernetes lets the user take back a change only after INVALID_ARGUMENT.
-  if (!settings.template_name.empty()) SP_CHECK(find_template(cluster, settings.template_name));
-  if (!settings.limits.empty() || !settings.tags.empty())
-    SP_CHECK(cluster.change(api::VolumeUpdate{
-        .volume = request.id(), .limits = settings.limits, .tags = settings.tags}));
-  if (!settings.template_name.empty())
-    SP_CHECK(move_to_template(cluster, request.id(), settings.template_name));
-  return pb::Empty();
+  SP_TRY(const VolumeSettings settings, wanted_change(cluster, request.parameters()));
+  const bool updates = !settings.limits.empty() || !settings.tags.empty();
+  if (updates) {
+    const auto updated = cluster.change(api::VolumeUpdate{
+        .volume = request.id(), .limits = settings.limits, .tags = settings.tags});
+    if (!updated.ok()) return as_unsupported(updated.error());
+  }
+  if (settings.template_name.empty()) return pb::Empty();
+  const Status moving = move_to_template(cluster, request.id(), settings.template_name);
+  if (moving.ok()) return pb::Empty();
+  return updates ? moving.error() : as_unsupported(moving.error());
+}
+
+Status check_supported(Cluster& cluster, const pb::Validate& request) {
+  SP_CHECK(check_capabilities(cluster, request.capabilities()));
+  SP_CHECK(wanted_change(cluster, request.mutable_parameters()));
+  return {};
 }
 
 Result<pb::Validated> validate(Cluster& cluster, const pb::Validate& request) {
   if (request.capabilities().empty()) return Error(Code::invalid, "the capabilities are missing");
   SP_CHECK(cluster.volume(request.id()));
   pb::Validated answer;
-  if (const Status status = check_capabilities(cluster, request.capabilities()); status.ok())
-    *answer.mutable_confirmed()->mutable_capabilities() = request.capabilities();
-  else
+  if (const Status status = check_supported(cluster, request); !status.ok()) {
+    if (status.error().code() != Code::invalid) return status.error();
     answer.set_message(status.error().message());
+    return answer;
+  }
+  *answer.mutable_confirmed()->mutable_capabilities() = request.capabilities();
+  *answer.mutable_confirmed()->mutable_mutable_parameters() = request.mutable_parameters();
   return answer;
 }
 

@@ -22,19 +22,40 @@ namespace method {
 #undef SP_METHOD
 }  // namespace method
 
+// Gives one answer to the caller, and blocks while the caller does not read. Code::closed if the
+// caller has gone.
+template <class Answer>
+using Sender = std::function<Status(const Answer&)>;
+
 struct Methods {
-  using Handler = std::function<Result<std::string>(const std::string& request)>;
+  using Handler = std::function<Status(const std::string& request, const Sender<std::string>&)>;
   std::map<std::string, Handler> by_path;
 
-  // The call runs `function(context, request)`. `context` must outlive this table.
+  // The call runs `function(context, request, sender)`. `context` must outlive this table.
   template <class Method, class Context, class Function>
-  void add(Context& context, Function function) {
-    by_path[Method::path] = [&context, function](const std::string& bytes) -> Result<std::string> {
+  void add_stream(Context& context, Function function) {
+    by_path[Method::path] = [&context, function](const std::string& bytes,
+                                                 const Sender<std::string>& send) -> Status {
+      using Answer = typename Method::Answer;
       typename Method::Request request;
       if (!request.ParseFromString(bytes)) return Error(Code::invalid, "the request is malformed");
-      SP_TRY(const typename Method::Answer answer, function(context, request));
-      return answer.SerializeAsString();
+      const Sender<Answer> sender = [&send](const Answer& answer) {
+        return send(answer.SerializeAsString());
+      };
+      return function(context, request, sender);
     };
+  }
+  // The same for `function(context, request)`, which returns the only answer.
+  template <class Method, class Context, class Function>
+  void add(Context& context, Function function) {
+    using Request = typename Method::Request;
+    using Answer = typename Method::Answer;
+    add_stream<Method>(
+        context,
+        [function](Context& own, const Request& request, const Sender<Answer>& send) -> Status {
+          SP_TRY(const Answer answer, function(own, request));
+          return send(answer);
+        });
   }
   template <class Method>
   void add_constant(const typename Method::Answer& answer) {

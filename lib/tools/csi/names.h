@@ -31,6 +31,7 @@ inline constexpr char claim[] = "csi-claim", snapshot[] = "csi-snapshot";
 inline constexpr char name_space[] = "csi-namespace";
 inline constexpr char source[] = "csi-source", clone_template[] = "csi-template";  // of a clone
 inline constexpr char snapshot_of[] = "csi-snapshot-of";
+inline constexpr char group[] = "csi-group";        // the id of the group snapshot
 inline constexpr char claim_bytes[] = "csi-bytes";  // the size to which the claim has grown
 // Of a read-only copy of a file system: the workers that may replay its journal, as "3.12".
 inline constexpr char readers[] = "csi-readers";

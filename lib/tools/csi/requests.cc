@@ -21,8 +21,10 @@ bool read_metadata(std::string_view key, const std::string& value, api::Schema::
   if (!key.starts_with(prefix)) return false;
   key.remove_prefix(prefix.size());
   if (key == "pvc/name") tags[tag::claim] = as_tag_value(value);
-  if (key == "volumesnapshot/name") tags[tag::snapshot] = as_tag_value(value);
-  if (key == "pvc/namespace" || key == "volumesnapshot/namespace")
+  if (key == "volumesnapshot/name" || key == "volumegroupsnapshot/name")
+    tags[tag::snapshot] = as_tag_value(value);
+  if (key == "pvc/namespace" || key == "volumesnapshot/namespace" ||
+      key == "volumegroupsnapshot/namespace")
     tags[tag::name_space] = as_tag_value(value);
   return true;
 }
@@ -129,6 +131,12 @@ Status VolumeSettings::read(const Parameters& parameters) {
   if (limits.type && !limits.has_rates())
     return Error(Code::invalid, "parameter 'limits': give iops or bandwidth too");
   return {};
+}
+
+Status VolumeSettings::read_mutable(const Parameters& parameters) {
+  if (parameters.contains("csi.storage.k8s.io/fstype"))
+    return Error(Code::invalid, "the file system cannot change: set fstype in the storage class");
+  return read(parameters);
 }
 
 Result<api::Schema::Tags> snapshot_tags_of(const Parameters& parameters) {

@@ -33,7 +33,8 @@ struct VolumeSettings {
   api::LimitsWish limits;
   api::Schema::Tags tags;
 
-  Status read(const Parameters& parameters);  // overrides what was read before
+  Status read(const Parameters& parameters);          // overrides what was read before
+  Status read_mutable(const Parameters& parameters);  // likewise, of a VolumeAttributesClass
 };
 Result<api::Schema::Tags> snapshot_tags_of(const Parameters& parameters);
 

@@ -11,9 +11,13 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <condition_variable>
 #include <csignal>
 #include <filesystem>
+#include <mutex>
+#include <optional>
 #include <thread>
+#include <utility>
 
 #include "api/client.h"
 #include "platform/base/reason.h"
@@ -61,11 +65,11 @@ struct Dispatcher final : grpc::CallbackGenericService {
   std::atomic<int> running_count = 0;
 };
 
-// One request and its answer. It owns itself, and lives until it has answered, even if the caller
+// One request and its answers. It owns itself, and lives until it has answered, even if the caller
 // has given up.
-class UnaryCall final : public grpc::ServerGenericBidiReactor {
+class RunningCall final : public grpc::ServerGenericBidiReactor {
  public:
-  UnaryCall(Dispatcher& dispatcher, std::string path)
+  RunningCall(Dispatcher& dispatcher, std::string path)
       : dispatcher_(dispatcher), path_(std::move(path)) {
     StartRead(&request_);
   }
@@ -80,37 +84,55 @@ class UnaryCall final : public grpc::ServerGenericBidiReactor {
     --dispatcher_.running_count;
     Finish({grpc::UNAVAILABLE, "too many calls are running"});
   }
+  void OnWriteDone(bool ok) override {
+    const std::lock_guard lock(mutex_);
+    was_written_ = ok;
+    write_ended_.notify_one();
+  }
   void OnDone() override { delete this; }
 
-  Result<std::string> handle() {
+  Status send_answer(const std::string& answer) {
+    const grpc::Slice bytes(answer);
+    answer_ = grpc::ByteBuffer(&bytes, 1);
+    StartWrite(&answer_);
+    std::unique_lock lock(mutex_);
+    write_ended_.wait(lock, [this] { return was_written_.has_value(); });
+    if (std::exchange(was_written_, std::nullopt) == true) return {};
+    return Error(Code::closed, "the caller did not wait for the answer");
+  }
+
+  Status handle() {
     grpc::Slice bytes;
     if (!request_.DumpToSingleSlice(&bytes).ok())
       return Error(Code::invalid, "the request is malformed");
-    return dispatcher_.methods.by_path.at(path_)(std::string(bytes.begin(), bytes.end()));
+    return dispatcher_.methods.by_path.at(path_)(
+        std::string(bytes.begin(), bytes.end()),
+        [this](const std::string& answer) { return send_answer(answer); });
   }
 
   void run() {
-    const Result<std::string> answer = handle();
+    const Status outcome = handle();
     --dispatcher_.running_count;
-    if (!answer.ok()) {
-      const std::string message = answer.error().message().substr(0, message_bytes_max);
+    if (!outcome.ok()) {
+      const std::string message = outcome.error().message().substr(0, message_bytes_max);
       dispatcher_.log.warning("call failed", {{"method", path_}, {"error", message}});
-      return Finish({status_code_of(answer.error()), message});
+      return Finish({status_code_of(outcome.error()), message});
     }
     dispatcher_.log.debug("call succeeded", {{"method", path_}});
-    const grpc::Slice bytes(*answer);
-    answer_ = grpc::ByteBuffer(&bytes, 1);
-    StartWriteAndFinish(&answer_, {}, grpc::Status::OK);
+    Finish(grpc::Status::OK);
   }
 
   Dispatcher& dispatcher_;
   const std::string path_;
   grpc::ByteBuffer request_, answer_;
+  std::mutex mutex_;
+  std::condition_variable write_ended_;
+  std::optional<bool> was_written_;  // none while a write is open
 };
 
 grpc::ServerGenericBidiReactor* Dispatcher::CreateReactor(
     grpc::GenericCallbackServerContext* context) {
-  return new UnaryCall(*this, context->method());
+  return new RunningCall(*this, context->method());
 }
 
 // gRPC would replace the socket of a running process. Kubelet ignores names that begin with a dot.
