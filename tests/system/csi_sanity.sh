@@ -9,7 +9,11 @@ set -euo pipefail
 begin_csi_cluster --size 2G
 start_service 1
 echo 'iops: "50000"' >"$dir/mutable.yaml"
-for type in mount block; do
-  "$CSI_SANITY" --csi.endpoint "unix://$dir/1.sock" --csi.controllerendpoint "unix://$dir/controller.sock" --csi.testvolumeaccesstype "$type" \
+sanity() {
+  "$CSI_SANITY" --csi.endpoint "unix://$dir/1.sock" --csi.controllerendpoint "unix://$dir/controller.sock" \
     --csi.mountdir "$dir/mounts/pods" --csi.stagingdir "$dir/mounts/staged" --csi.testvolumemutableparameters "$dir/mutable.yaml" --ginkgo.no-color "$@"
-done
+}
+for type in mount block; do sanity --csi.testvolumeaccesstype "$type" "$@"; done
+# It skips the group calls without a failure if it does not find their capabilities.
+sanity --ginkgo.focus 'GroupController VolumeGroupSnapshots' | tee "$dir/groups"
+grep -qE ' [1-9][0-9]* Passed' "$dir/groups" || fail "csi-sanity has skipped the group calls"

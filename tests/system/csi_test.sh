@@ -213,6 +213,153 @@ part_dead_worker() {
   done
 }
 
+read_snapshot() { # name, MiB: into the file $dir/NAME
+  local how=once
+  create "of-$1" "$2" block '' "source: {snapshot: {id: 'k8s-$1'}}"
+  attach "of-$1" 1
+  dd if="$dir/dev/k8s-of-$1" of="$dir/$1" bs=1M iflag=direct status=none
+  detach "of-$1" 1
+}
+
+part_groups() {
+  local how=once name writer lead all="volume_ids: ['k8s-wal', 'k8s-table']"
+  local group="id: 'k8s-app', snapshot_ids: ['k8s-app-1', 'k8s-app-2']"
+  for name in wal table; do
+    create $name 1 block
+    attach $name 1
+  done
+  # At any instant, the log has the number of the table, or the next one.
+  touch "$dir/writing"
+  for ((i = 1; ; i++)); do
+    [ -e "$dir/writing" ] || break
+    for name in wal table; do printf '%4096d' $i | dd of="$dir/dev/k8s-$name" bs=4k iflag=fullblock oflag=direct conv=notrunc,nocreat status=none; done
+    : >"$dir/written"
+  done &
+  writer=$!
+  wait_for '[ -e "$dir/written" ]'
+  twice controller CreateVolumeGroupSnapshot "name: 'app', $all, parameters: {'csi.storage.k8s.io/volumegroupsnapshot/namespace': 'shop'}"
+  rm "$dir/writing"
+  wait $writer
+  same "$(answer '.groupSnapshot | [.id, .ready, (.snapshots[] | .id, .volumeId, .groupId)] | join(" ")')" \
+    'k8s-app true k8s-app-1 k8s-table k8s-app k8s-app-2 k8s-wal k8s-app' "the group snapshot"
+  call controller GetVolumeGroupSnapshot "$group"
+  cmp "$dir/first" "$dir/answer"
+  same "$(sp-snap list k8s-wal --json | jq -r '.[].tags["csi-namespace"]')" shop "the namespace of the only snapshot"
+  for name in app-1 app-2; do read_snapshot $name 1; done
+  lead=$(($(head -c 4096 "$dir/app-2") - $(head -c 4096 "$dir/app-1")))
+  [[ $lead = [01] ]] || fail "the log leads the table by $lead writes"
+
+  call controller CreateVolumeGroupSnapshot "name: 'app', volume_ids: ['k8s-table', 'k8s-wal']"
+  refused EXISTS 'other volumes' call controller CreateVolumeGroupSnapshot "name: 'app', volume_ids: ['k8s-wal']"
+  refused INVALID '1 to 256' call controller CreateVolumeGroupSnapshot "name: 'bad'"
+  refused INVALID '1 to 256' call controller CreateVolumeGroupSnapshot "name: 'bad', volume_ids: [$(seq -f '"v%g"' -s , 257)]"
+  refused INVALID twice call controller CreateVolumeGroupSnapshot "name: 'bad', volume_ids: ['k8s-wal', 'k8s-wal']"
+  refused NOT_FOUND k8s-zero call controller CreateVolumeGroupSnapshot "name: 'bad', volume_ids: ['k8s-wal', 'k8s-zero']"
+  refused NOT_FOUND k8s-bad call controller GetVolumeGroupSnapshot "id: 'k8s-bad'"
+  refused INVALID VolumeGroupSnapshot call controller DeleteSnapshot "id: 'k8s-app-1'"
+  refused INVALID "lack 'k8s-app-2'" call controller DeleteVolumeGroupSnapshot "id: 'k8s-app', snapshot_ids: ['k8s-app-1']"
+  call controller CreateSnapshot "volume_id: 'k8s-wal', name: 'app-3'"
+  refused INVALID "'k8s-app-3' is not part" call controller DeleteVolumeGroupSnapshot "${group%]}, 'k8s-app-3']"
+
+  # As after a deletion that was interrupted.
+  sp-snap delete k8s-app-1 --yes >/dev/null
+  refused INVALID "'k8s-app-1' is not part" call controller GetVolumeGroupSnapshot "$group"
+  twice controller DeleteVolumeGroupSnapshot "$group"
+  call controller ListSnapshots "volume_id: 'k8s-wal'"
+  same "$(answer '.entries[].snapshot.id')" k8s-app-3 "the snapshots after the deletion of the group"
+  for name in wal table; do detach $name 1; done
+}
+
+extents() { answer '.extents[]? | "\((.offset // 0 | tonumber) / 4096)+\(.bytes | tonumber / 4096)"' | paste -sd ' '; } # in blocks
+apply_extents() { # from file, to file
+  local extent
+  truncate -s "$(answer .capacityBytes | sort -u)" "$2"
+  for extent in $(extents); do
+    dd if="$1" of="$2" bs=4k skip="${extent%+*}" seek="${extent%+*}" count="${extent#*+}" conv=notrunc status=none
+  done
+  cmp "$1" "$2"
+}
+part_changed_blocks() {
+  local how=once device=$dir/dev/k8s-db block both="base_id: 'k8s-before', target_id: 'k8s-after'"
+  create db 16 block
+  attach db 1
+  call controller CreateSnapshot "volume_id: 'k8s-db', name: 'empty'"
+  for block in 0 1020 3000; do put "$device" oflag=direct seek=$block; done
+  call controller CreateSnapshot "volume_id: 'k8s-db', name: 'before'"
+  put "$device" oflag=direct seek=5 count=1
+  call controller CreateSnapshot "volume_id: 'k8s-db', name: 'between'"
+  blkdiscard -f -o $((1024 * 4096)) -l 16k "$device" 2>/dev/null
+  blkdiscard -f -o $((3000 * 4096)) -l 64k "$device" 2>/dev/null
+  detach db 1
+  call controller ControllerExpandVolume "id: 'k8s-db', range: {required_bytes: $((32 * mib))}"
+  attach db 1
+  for block in 4090 7000; do put "$device" oflag=direct seek=$block; done
+  call controller CreateSnapshot "volume_id: 'k8s-db', name: 'after'"
+  detach db 1
+  call controller DeleteSnapshot "id: 'k8s-between'"
+  read_snapshot before 16
+  read_snapshot after 32
+
+  call controller GetMetadataDelta "$both"
+  same "$(extents)" '5+1 1024+4 3000+16 4090+6 4096+10 7000+16' "the changed blocks"
+  apply_extents "$dir/after" "$dir/before"
+  call controller GetMetadataAllocated "snapshot_id: 'k8s-after', max_results: 2"
+  same "$(extents)" '0+16 1020+4 1028+8 4090+16 7000+16' "the allocated blocks"
+  same "$(answer '"\(.style):\(.extents | length)"' | xargs)" "$(echo VARIABLE_LENGTH:{2,2,1})" "the answers of the stream"
+  apply_extents "$dir/after" "$dir/full"
+  call controller GetMetadataDelta "$both, starting_offset: $((3004 * 4096 + 1))"
+  same "$(extents)" '3004+12 4090+6 4096+10 7000+16' "the rest of the changed blocks"
+  for request in "GetMetadataAllocated snapshot_id: 'k8s-empty'" "GetMetadataAllocated snapshot_id: 'k8s-before', starting_offset: $((16 * mib))" \
+    "GetMetadataDelta base_id: 'k8s-before', target_id: 'k8s-before'"; do
+    call controller "${request%% *}" "${request#* }"
+    same "$(answer '[.capacityBytes, .extents]')" "[\"$((16 * mib))\",null]" "$request"
+  done
+
+  for offset in -1 $((32 * mib + 1)); do refused RANGE offset call controller GetMetadataDelta "$both, starting_offset: $offset"; done
+  refused INVALID max_results call controller GetMetadataDelta "$both, max_results: -1"
+  refused INVALID missing call controller GetMetadataDelta "target_id: 'k8s-after'"
+  refused NOT_FOUND k8s-between call controller GetMetadataDelta "base_id: 'k8s-between', target_id: 'k8s-after'"
+  call controller CreateSnapshot "volume_id: 'k8s-of-before', name: 'cousin'"
+  refused INVALID 'different volumes' call controller GetMetadataDelta "base_id: 'k8s-cousin', target_id: 'k8s-after'"
+  sp-volume create k8s-alien --size 1M --template demo >/dev/null
+  sp-snap create k8s-alien@1 >/dev/null
+  refused NOT_FOUND k8s-alien@1 call controller GetMetadataAllocated "snapshot_id: 'k8s-alien@1'"
+}
+
+# It needs the template "second".
+change_attributes() {
+  local limits='[.iops, .bw, .readIops, .writeIops, .readBw, .writeBw, .burstIops, .burstBw, .burstSeconds, .guaranteedIops] | map(. // 0) | join(" ")'
+  modify() { call controller ControllerModifyVolume "id: 'k8s-live', parameters: {$1}"; }
+  create live 4 block '' "parameters: {template: 'second', iops: '9000'}, mutable_parameters: {template: 'demo', iops: '8000'}"
+  same "$(shown live '"\(.templateName) \(.iops)"')" 'demo 8000' "a new volume with attributes"
+  attach live 1
+  put "$dir/dev/k8s-live" oflag=direct
+  call controller CreateSnapshot "volume_id: 'k8s-live', name: 'in-demo'"
+  refused INVALID 'demo second' modify "iops: '1', template: 'third'"
+  refused INVALID burst modify "burst-iops: '10', template: 'second'"
+  refused INVALID fstype modify "iops: '1', 'csi.storage.k8s.io/fstype': 'xfs'"
+  sp-tenant update k8s --set-limits no >/dev/null
+  refused INVALID limits modify "iops: '1', template: 'second'"
+  sp-tenant update k8s --set-limits yes >/dev/null
+  same "$(shown live '"\(.templateName) \(.iops)"')" 'demo 8000' "the volume after refused changes"
+  call controller ValidateVolumeCapabilities "id: 'k8s-live', capabilities: [${capability[live]}], mutable_parameters: {template: 'third'}"
+  same "$(answer keys)" '["message"]' "the verdict on an unknown template"
+  call controller ValidateVolumeCapabilities "id: 'k8s-live', capabilities: [${capability[live]}], mutable_parameters: {iops: '1'}"
+  same "$(answer .confirmed.mutableParameters)" '{"iops":"1"}' "the confirmed attributes"
+
+  how=twice modify "template: 'second', iops: '2000', bandwidth: '100M', read-iops: '1500', write-iops: '1000', read-bandwidth: '80M', \
+    write-bandwidth: '60M', burst-iops: '4000', burst-bandwidth: '200M', burst-time: '1m', guaranteed-iops: '100'"
+  wait_for 'put "$dir/dev/k8s-live" oflag=direct seek=16 && [ "$(shown live .templateName)" = second ]'
+  modify "read-iops: '0'"
+  same "$(shown live "$limits")" "2000 $((100 * mib)) 0 1000 $((80 * mib)) $((60 * mib)) 4000 $((200 * mib)) 60 100" "the limits"
+  dd if="$dir/dev/k8s-live" bs=128k count=1 iflag=direct status=none | cmp - <(cat "$dir/data" "$dir/data")
+  call controller CreateSnapshot "volume_id: 'k8s-live', name: 'in-second'"
+  refused PRECONDITION 'read all of the newer' call controller GetMetadataDelta "base_id: 'k8s-in-demo', target_id: 'k8s-in-second'"
+  call controller GetMetadataAllocated "snapshot_id: 'k8s-in-second'"
+  same "$(extents)" 0+32 "the allocated blocks in the new template"
+  detach live 1
+}
+
 part_settings() {
   local how=once
   create one 1 block
@@ -234,6 +381,7 @@ part_settings() {
   how=twice create two 1 block '' "parameters: {template: 'second'}, source: {volume: {id: 'k8s-one'}}"
   twice controller ControllerModifyVolume "id: 'k8s-one', parameters: {template: 'second', bandwidth: '1M'}"
   wait_for '[ "$(shown two .templateName) $(shown one .templateName) $(shown one .bw)" = "second second $mib" ]'
+  change_attributes
   sp-token rotate k8s --output "$dir/cluster/token.sp-csi" --overwrite >/dev/null
   sp-token revoke k8s --old --yes >/dev/null
   sp-tenant update k8s --max-size 1M >/dev/null
@@ -377,6 +525,31 @@ part_snapshot_after_revert_has_size_of_claim() {
   same "$(answer .snapshot.bytes)" $((64 * mib)) "the size of the snapshot"
 }
 
+# More ranges than a page of the API has, in a large volume, and while a server is down.
+part_many_ranges() {
+  local how=once
+  create sieve $((1 << 20)) block
+  attach sieve 1
+  python3 - "$dir/dev/k8s-sieve" <<'END'
+import os, sys
+device = os.open(sys.argv[1], os.O_WRONLY)
+for block in [*range(0, 40000, 2), (1 << 28) - 1]:
+    os.pwrite(device, b"x" * 4096, block * 4096)
+os.fsync(device)
+END
+  call controller CreateSnapshot "volume_id: 'k8s-sieve', name: 'holes'"
+  detach sieve 1
+  call controller GetMetadataAllocated "snapshot_id: 'k8s-holes'"
+  extents >"$dir/extents"
+  { seq -f %.0f+1 0 2 39998; echo $(((1 << 28) - 1))+1; } | paste -sd ' ' | cmp - "$dir/extents"
+  cluster kill 3 --only serve >/dev/null
+  call controller GetMetadataAllocated "snapshot_id: 'k8s-holes'"
+  extents | cmp - "$dir/extents"
+  cluster start 3 >/dev/null
+  call controller DeleteSnapshot "id: 'k8s-holes'"
+  delete sieve
+}
+
 part_full_cluster_names_way_out() {
   local how=once
   create logs 1024 ext4
@@ -437,7 +610,7 @@ begin_csi_cluster --size 512M
 start_service 1
 start_service 2
 head -c 64k /dev/urandom >"$dir/data"
-[ $# -gt 0 ] || set -- life interrupted never_formatted block restore dead_worker settings
+[ $# -gt 0 ] || set -- life interrupted never_formatted block groups changed_blocks restore dead_worker settings
 for part; do
   "part_$part"
   echo "$part: passed after $SECONDS s"
