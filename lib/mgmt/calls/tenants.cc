@@ -7,15 +7,18 @@
 #include <set>
 
 #include "api/calls/tenants.h"
+#include "api/calls/workers.h"
 #include "cluster/map/owner.h"
 #include "mgmt/calls/existing.h"
 #include "mgmt/calls/machine_checks.h"
 #include "mgmt/calls/owners.h"
 #include "mgmt/calls/target_steps.h"
 #include "mgmt/planning/machines.h"
+#include "mgmt/planning/settings.h"
 #include "mgmt/planning/target_views.h"
 #include "mgmt/planning/views.h"
 #include "mgmt/planning/volume_index.h"
+#include "mgmt/planning/workers.h"
 #include "mgmt/requests/context.h"
 #include "mgmt/requests/safeguard_log.h"
 
@@ -212,7 +215,18 @@ Reply tenant_delete(Context& context, SpTenantDelete request) {
           fmt::format("tenant '{}' still exports '{}' through this member; end that first",
                       request.tenant, remote.name));
   if (!request.force) SP_AWAIT_CHECK(check_unused_elsewhere(context, request.tenant));
-  SP_AWAIT_RETURN(context.commit(map::DeleteTenant{request.tenant}));
+  if (!workers_of(context.map(), request.tenant).empty())
+    co_return Error(Code::refused,
+                    fmt::format("tenant '{}' still has workers; uninstall its chart, or see "
+                                "'sp-host list' and 'sp-host remove'",
+                                request.tenant));
+  const bool allows_workers = workers_max(context.map(), request.tenant).has_value();
+  SP_AWAIT_CHECK(context.propose(map::DeleteTenant{request.tenant}));
+  if (allows_workers) {  // the next customer of this name must not inherit that
+    const Pairs cleared{{api::workers_key(request.tenant), ""}};
+    SP_AWAIT_CHECK(context.put_pairs(settings_bucket, cleared));
+  }
+  co_return context.ok();
 }
 
 Reply volume_set_tenant(Context& context, SpVolumeSetTenant request) {

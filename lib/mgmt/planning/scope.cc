@@ -6,6 +6,7 @@
 #include "cluster/map/global_id.h"
 #include "cluster/map/owner.h"
 #include "cluster/map/tenant_rules.h"
+#include "mgmt/planning/workers.h"
 #include "platform/base/client_id.h"
 
 namespace sp::mgmt {
@@ -87,7 +88,8 @@ bool may_attach_at(const map::Map& map, const Caller& caller, ClientId client) {
       guest->second.home == caller.asker)
     return true;
   const map::Tenant* const tenant = tenant_of(map, caller);
-  return tenant == nullptr || tenant->uses_all_nodes || std::ranges::count(tenant->nodes, node) > 0;
+  if (tenant == nullptr || tenant_of_worker(map, client) == caller.tenant) return true;
+  return tenant->uses_all_nodes || std::ranges::count(tenant->nodes, node) > 0;
 }
 
 bool may_set_limits(const map::Map& map, const Caller& caller) {
@@ -102,7 +104,9 @@ bool may_call(const map::Map& map, const Caller& caller, const CallRule& rule) {
   if (caller.role < *rule.least_role) return false;
   const map::Tenant* const tenant = tenant_of(map, caller);
   if (tenant == nullptr) return true;
-  if (rule.scope == Scope::platforms) return tenant->uses_all_nodes || !tenant->nodes.empty();
+  if (rule.scope == Scope::platforms)
+    return tenant->uses_all_nodes || !tenant->nodes.empty() ||
+           workers_max(map, caller.tenant).has_value();
   return rule.scope != Scope::cluster;
 }
 

@@ -18,6 +18,7 @@
 #include "mgmt/planning/scope.h"
 #include "mgmt/planning/settings.h"
 #include "mgmt/planning/snapshot_names.h"
+#include "mgmt/planning/workers.h"
 #include "mgmt/requests/lock_checks.h"
 
 namespace sp::mgmt {
@@ -121,7 +122,7 @@ class TenantPermits {
     if (const auto* c = command.get_if<PutExport>())
       return c->open.value_or(false) ? "may not export to all hosts: name the hosts"
                                      : why_not_use(c->volume);
-    return "may not make this change";
+    return changes_own_worker(command) ? "" : "may not make this change";
   }
 
   // The answer does not depend on whether the name is taken.
@@ -139,6 +140,18 @@ class TenantPermits {
   }
 
  private:
+  bool changes_own_worker(const map::Command& command) const {
+    if (!workers_max(map_, caller_.tenant)) return false;
+    if (const auto* add = command.get_if<map::AddHost>()) {
+      const auto worker = WorkerName::parse(add->name);
+      return worker && worker->tenant == caller_.tenant;
+    }
+    if (const auto* invite = command.get_if<map::InviteNode>())
+      return tenant_of_worker(map_, invite->node) == caller_.tenant;
+    const auto* const remove = command.get_if<map::RemoveHost>();
+    return remove != nullptr && tenant_of_worker(map_, remove->host) == caller_.tenant;
+  }
+
   // The state has the right answer for a volume that was deleted meanwhile.
   std::string why_not_use(VolumeId id) const {
     if (!map_.volumes.contains(id) || is_given_to(map_, caller_, id)) return "";
@@ -303,6 +316,12 @@ std::string why_not_reassign(const map::Map& map, const Caller& caller,
                               map.attachment(change.volume, client) == nullptr;
     if (is_unchecked || !may_attach_at(map, caller, client))
       return fmt::format("may not use client {}", client);
+    const std::string owner = tenant_of_worker(map, client);
+    const auto volume = map.volumes.find(change.volume);
+    if (!owner.empty() && volume != map.volumes.end() && volume->second.tenant != owner &&
+        std::ranges::count(change.detach, client) == 0)
+      return fmt::format("may not use client {}, a worker that gets only its tenant's volumes",
+                         client);
   }
   return "";
 }

@@ -17,6 +17,7 @@ constexpr std::string_view calls_of_hosts =
     "VolumesReassignWait ClientConfigWait ServicesList DisksList VolumeTemplatesStatus "
     "SpIncomingSpace";
 constexpr std::string_view more_of_tenants =
+    "SpWorkersList SpWorkerJoin SpWorkerRemove "
     "SpTenantsList SpVolumesDeleted SpVolumeUndelete VolumeCreate VolumeUpdate VolumeDelete "
     "SpTargetGroups SpTargetHosts SpTargetExports SpTargetExport SpTargetUnexport VolumeSnapshot "
     "VolumesGroupSnapshot VolumeFreeze SnapshotUpdate SnapshotDelete SnapshotDeleteById "
