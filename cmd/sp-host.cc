@@ -1,6 +1,6 @@
 // sp-host: hosts that use volumes, and are no nodes.
 //   sp-host list | add NAME | join FILE | invite HOST | rotate-key HOST | remove HOST HOST
-//   | room HOST ROOM
+//   | room HOST ROOM | kubernetes TENANT
 // Exit codes: sp(7).
 #include "tools/admin/host_verbs.h"
 

@@ -56,6 +56,21 @@ refused 5 "needs no ticket" sp-host invite hv1
 refused 5 "nothing was changed" on_host sp-host join "$dir/ticket"
 refused 5 "runs only sp-block" on_host sp-beacon
 
+# The values of the Helm chart are all that a pod has to reach the cluster.
+as_pod() { env -u SP_NODE SP_CONFIG="$dir/pod/sp.toml" SP_TOKEN_FILE="$dir/pod/token" "$@"; }
+refused 3 "template 'none' does not exist" sp-host kubernetes k8s --template none
+sp-host kubernetes k8s --template demo --workers 3 --json >"$dir/values"
+mkdir "$dir/pod"
+for file in sp.toml:cluster.config trust:cluster.trust token:secret.token; do
+  jq -ej ".${file#*:}" "$dir/values" | install -m 600 /dev/stdin "$dir/pod/${file%:*}"
+done
+as_pod sp-volume create k8s-claim --size 1M --template demo >/dev/null
+refused 8 "may not" as_pod sp-attach k8s-claim --client 3007
+sp-volume delete k8s-claim --yes --now >/dev/null
+same "$(sp-host kubernetes k8s --json 2>/dev/null | jq .secret)" null "the secret in a repetition"
+same "$(sp-kv get sp-settings workers.k8s)" 3 "the limit after a repetition"
+same "$(sp-host kubernetes k8s --shares --rotate | grep -cE '^  (token|sharesToken): "sp_')" 2 "the new secrets"
+
 sp-volume create data --size 64M --template demo >/dev/null
 sp-volume create other --size 1M --template demo >/dev/null
 (umask 077 && sp-token create hv1 --role host --host hv1 --volumes data >"$dir/host-token")

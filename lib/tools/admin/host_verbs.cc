@@ -95,6 +95,25 @@ int remove_client_host(Remote& remote, const HostValues& values) {
                        fmt::format("host {} removed", values.host));
 }
 
+void add_kubernetes_verb(Options& options, Remote& remote, ChartWish& wish) {
+  options
+      .verb("kubernetes",
+            "Let the workers of a Kubernetes join, and print the values of its chart.")
+      .argument("TENANT", wish.tenant, "The tenant of that Kubernetes. It is created if necessary.")
+      .text("--template", "NAME", wish.template_name,
+            "The template of the storage class. Default: the only template.")
+      .number("--workers", 0, map::client_hosts_max, wish.workers_max,
+              "How many workers may join. Default: 256.")
+      .flag("--shares", wish.has_shares,
+            "Add a token of the role operator, for ReadWriteMany file systems.")
+      .flag("--rotate", wish.rotates, "Give existing tokens new secrets, and print them.")
+      .check([&] { return wish.check(); })
+      .run([&] {
+        const Status printed = print_chart_values(remote, wish);
+        return printed.ok() ? 0 : remote.failed(printed.error());
+      });
+}
+
 }  // namespace
 
 void add_host_verbs(Options& options, Remote& remote, HostValues& values) {
@@ -143,6 +162,8 @@ void add_host_verbs(Options& options, Remote& remote, HostValues& values) {
         return remote.told(rotate_host_key(remote, values),
                            fmt::format("host {} has a new key", values.host));
       });
+
+  add_kubernetes_verb(options, remote, values.chart);
 
   Options& removing = options.verb("remove", "Remove a host, and shut it out immediately.");
   removing.argument("HOST", values.host, host_help)

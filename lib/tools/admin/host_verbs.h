@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "tools/admin/chart_values.h"
 #include "tools/cli/remote.h"
 
 namespace sp::cli {
@@ -14,6 +15,7 @@ struct HostValues {
   std::chrono::milliseconds valid_for = std::chrono::hours(1);
   bool force = false, replace = false;
   Confirmation confirmation;
+  ChartWish chart;
 };
 
 // `remote` and `values` outlive the options.
