@@ -1,11 +1,12 @@
 // sp-block: follows the attachments of this host and keeps /dev/storpool/* true.
-//   sp-block [--node N] [--config PATH] [--way ublk|nbd|fuse] | --release
+//   sp-block [--node N] [--config PATH] [--way ublk|nbd|fuse] [--pod FOLDER] | --release
 // Exit codes: 0 ended by a signal (the devices stay for a successor), or released; 5 no way to make
 // block devices works here, or another sp-block has them; others: sp(7).
 #include <cstdlib>
 
 #include "access/attach/block_service_linux.h"
 #include "access/attach/fd_store_linux.h"
+#include "access/attach/pod_linux.h"
 #include "api/fields.h"
 #include "platform/base/units.h"
 #include "tools/cli/daemon.h"
@@ -34,15 +35,30 @@ std::string environment(const char* name) {
   return value == nullptr ? "" : value;
 }
 
+std::string run_folder_of(const cli::NodeConfig& node) { return node.state_dir + "/block"; }
+
+Result<int> serve_in_pod(const cli::ClusterOptions& cluster, const std::string& folder,
+                         const std::function<int(const attach::PodRun*)>& serve) {
+  SP_TRY(const cli::Config config, cluster.load());
+  SP_TRY(const cli::NodeConfig node, cluster.own(config));
+  return attach::run_in_pod(folder, run_folder_of(node),
+                            [&serve](const attach::PodRun& run) { return serve(&run); });
+}
+
+// `pod`: null outside of a pod.
 Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptions& cluster,
-                                    const std::string& way_text, bool release) {
+                                    const std::string& way_text, bool release,
+                                    const attach::PodRun* pod) {
   SP_TRY(const cli::Config config, cluster.load());
   SP_TRY(const cli::NodeConfig node, cluster.own(config));
   SP_TRY(const auto way, wanted_way(way_text.empty() ? node.block_way : way_text));
   attach::BlockServiceOptions options;
   attach::DriverOptions& driver_options = options.drivers;
   SP_CHECK(cli::create_state_dir(node.state_dir));
-  driver_options.run_folder = node.state_dir + "/block";
+  driver_options.run_folder = run_folder_of(node);
+  driver_options.is_in_pod = pod != nullptr;
+  // At a shutdown, both systemd and the parent send a signal.
+  daemon.ends_at_second_signal = pod == nullptr;
   // The folder tells an administrator, and scripts, whose holder it is.
   driver_options.holder_command = {"/proc/self/exe", "--holder", driver_options.run_folder};
   // Only a systemd that sets FDSTORE (254 and later) keeps descriptors while the service is
@@ -77,9 +93,13 @@ Result<std::shared_ptr<void>> start(cli::Daemon& daemon, const cli::ClusterOptio
                                   std::function<Status()> work, Callback<void(Status)> done) {
       jobs->run(std::move(work), std::move(done));
     };
+  const auto ready = [&daemon, pod](const std::string& status,
+                                    attach::BlockService::Progress progress) {
+    daemon.ready(status);
+    if (pod != nullptr) pod->note(daemon.host().log, progress);
+  };
   SP_TRY(running->service,
-         attach::BlockService::start(daemon.real(), std::move(membership), options,
-                                     [&daemon](const std::string& s) { daemon.ready(s); }));
+         attach::BlockService::start(daemon.real(), std::move(membership), options, ready));
   daemon.show(config.cluster_id, {ServiceKind::client, node.id, 1}, running->service.get());
   daemon.on_stop = [&daemon, service = running->service.get()] {
     service->stop([&daemon](Status s) { daemon.finish(std::move(s)); });
@@ -107,7 +127,7 @@ int main(int argc, char** argv) {
                        "Provide block devices for the volumes that are attached to this host.");
   cli::ClusterOptions cluster;
   cli::DaemonOptions service;
-  std::string way;
+  std::string way, pod_folder;
   bool release = false;
   cluster.add(options);
   service.add(options);
@@ -116,7 +136,13 @@ int main(int argc, char** argv) {
   options.flag("--release", release,
                "Remove the devices that a stopped sp-block left, and exit. Programs that use them "
                "get errors immediately.");
-  options.run([&] {
+  options.text("--pod", "FOLDER", pod_folder,
+               "Run in a pod of the Helm chart, which has this folder for itself.");
+  options.check([&]() -> Status {
+    if (!release || pod_folder.empty()) return {};
+    return Error(Code::invalid, "--release: leave out --pod");
+  });
+  const auto serve = [&](const attach::PodRun* pod) {
     service.once = release;
     if (service.spin == io::spin_automatic && forbids_polling(cluster)) service.spin = {};
     std::vector<std::string> missing;
@@ -124,8 +150,13 @@ int main(int argc, char** argv) {
     return cli::run_daemon("sp-block", service.on_node(cluster), [&](cli::Daemon& daemon) {
       for (const std::string& why : missing)
         daemon.host().log.warning("devices may hang when memory runs out", {{"why", why}});
-      return start(daemon, cluster, way, release);
+      return start(daemon, cluster, way, release, pod);
     });
+  };
+  options.run([&]() -> int {
+    if (pod_folder.empty()) return serve(nullptr);
+    const Result<int> code = serve_in_pod(cluster, pod_folder, serve);
+    return code.ok() ? *code : cli::fail("sp-block", code.error());
   });
   return options.execute(argc, argv);
 }

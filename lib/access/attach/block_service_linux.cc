@@ -32,8 +32,6 @@ std::vector<std::string> ask_systemd(const std::string& question) {
   return lines;
 }
 
-bool is_of_systemd() { return std::getenv("INVOCATION_ID") != nullptr; }
-
 // A power-off or reboot has begun.
 bool host_goes_down() {
   const auto lines = ask_systemd("is-system-running");
@@ -121,6 +119,7 @@ Result<std::shared_ptr<BlockService>> BlockService::start(io::RealHost& real,
                                                           Ready ready) {
   allow_descriptors();
   std::shared_ptr<BlockService> service(new BlockService(real));
+  service->is_in_pod_ = options.drivers.is_in_pod;
   SP_TRY(auto drivers, service->start_drivers(real, options));
   const Way way = drivers.front()->way();
   real.host().log.info("new devices are made", {{"way", way_name(way)}});
@@ -140,6 +139,11 @@ Result<std::shared_ptr<BlockService>> BlockService::start(io::RealHost& real,
   return service;
 }
 
+// In a pod, the systemctl of the image asks the systemd of the worker, if that has one.
+bool BlockService::is_of_systemd() const {
+  return is_in_pod_ || std::getenv("INVOCATION_ID") != nullptr;
+}
+
 void BlockService::look() {
   const auto missing = follower_->missing();
   std::string status = client_ + ", devices in " + folder_;
@@ -148,9 +152,10 @@ void BlockService::look() {
   else if (*missing > 0)
     status += ", " + std::to_string(*missing) + " not there yet";
   const bool whole = missing && *missing == 0;
+  const Progress partly = missing ? Progress::some_devices : Progress::no_answer;
   if ((whole || !told_.empty() || host_.clock.now() >= ready_until_) && status != told_ &&
       !is_leaving_)
-    ready_(told_ = status);
+    ready_(told_ = status, whole ? Progress::all_devices : partly);
   watch_requests();
   timer_.arm(told_.empty() ? look_interval : io::until_beat(host_.clock, io::beat_interval),
              [this] { look(); });
@@ -200,11 +205,14 @@ void BlockService::stop(Callback<void(Status)> done) {
 }
 
 // systemd unmounts what was mounted without _netdev only after all services have ended, this one
-// included. Nobody waits for the outcome: the next round of taking down shows it.
+// included. Nobody waits for the outcome: the next round of taking down shows it. A pod is itself
+// among those that are ending, and its users keep their own mounts for as long as they run.
 void BlockService::unmount(const std::string& node) {
   if (!unmounting_.insert(node).second) return;
-  jobs_.run([node]() -> Status { return others_are_ending() ? ok_status() : unmount_from(node); },
-            [this, kept = std::string(node)](const Status&) { unmounting_.erase(kept); });
+  const auto work = [node, is_in_pod = is_in_pod_]() -> Status {
+    return !is_in_pod && others_are_ending() ? ok_status() : unmount_from(node);
+  };
+  jobs_.run(work, [this, kept = std::string(node)](const Status&) { unmounting_.erase(kept); });
 }
 
 // The devices stay, for the next start.

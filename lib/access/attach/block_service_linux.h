@@ -38,7 +38,8 @@ class BlockService {
   // Told when the devices of all attachments are there, or have not come in `ready_patience`: who
   // waits for this service should not wait for a cluster that does not answer. Told again when that
   // changes.
-  using Ready = std::function<void(const std::string& status)>;
+  enum class Progress { no_answer, some_devices, all_devices };
+  using Ready = std::function<void(const std::string& status, Progress progress)>;
   static constexpr io::Duration ready_patience = std::chrono::seconds(30);
   // Less than TimeoutStopSec of the unit.
   static constexpr io::Duration leave_patience = std::chrono::seconds(60);
@@ -58,6 +59,7 @@ class BlockService {
   explicit BlockService(io::RealHost& real);
   Result<std::vector<std::unique_ptr<Driver>>> start_drivers(io::RealHost& real,
                                                              const BlockServiceOptions& options);
+  bool is_of_systemd() const;
   void look();
   void watch_requests();
   void unmount(const std::string& node);
@@ -67,7 +69,7 @@ class BlockService {
   io::Timer timer_;
   io::Instant ready_until_, next_watch_{};
   io::Duration request_patience_ = leave_patience;  // while the host goes down
-  bool is_leaving_ = false;
+  bool is_leaving_ = false, is_in_pod_ = false;
   std::string client_, folder_, told_;
   std::set<std::string> unmounting_;
   Ready ready_;

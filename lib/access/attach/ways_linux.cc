@@ -28,6 +28,13 @@ std::vector<WayReport> probe_ways() {
   return reports;
 }
 
+std::vector<WayReport> probe_ways_of_pod() {
+  std::vector<WayReport> reports = probe_ways();
+  for (WayReport& report : reports)
+    if (report.way == Way::fuse) report = {Way::fuse, false, "its devices would end with the pod"};
+  return reports;
+}
+
 Result<Way> choose_way(const std::vector<WayReport>& reports, std::optional<Way> wanted) {
   std::string reasons;
   for (const WayReport& report : reports) {
@@ -72,7 +79,7 @@ std::shared_ptr<FdStore> make_store(const DriverOptions& options) {
 Result<std::vector<std::unique_ptr<Driver>>> make_drivers(io::RealHost& host,
                                                           const DriverOptions& options,
                                                           std::optional<Way> preferred) {
-  const auto reports = probe_ways();
+  const auto reports = options.is_in_pod ? probe_ways_of_pod() : probe_ways();
   SP_TRY(const Way first, preferred == Way::vhost ? Way::vhost : choose_way(reports, preferred));
   const auto store = options.store ? options.store : make_store(options);
   const DeviceKeys keys{static_cast<uint16_t>(crc64(as_bytes(options.run_folder)))};

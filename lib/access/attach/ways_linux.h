@@ -24,6 +24,9 @@ struct WayReport {
 // in use. Blocking; needs root to say yes.
 std::vector<WayReport> probe_ways();
 
+// The same without fuse, whose devices need a process that outlives the pod.
+std::vector<WayReport> probe_ways_of_pod();
+
 // The first that works, or the one wanted. Code::refused with all the reasons.
 Result<Way> choose_way(const std::vector<WayReport>& reports, std::optional<Way> wanted);
 
@@ -46,6 +49,7 @@ struct DriverOptions {
   // If several threads have drivers, each has a lane of its own, and all share one store.
   uint8_t lane = 0;
   std::shared_ptr<FdStore> store;
+  bool is_in_pod = false;  // of the Helm chart
 };
 
 std::shared_ptr<FdStore> make_store(const DriverOptions& options);  // once in a process

@@ -112,7 +112,7 @@ void Daemon::finish(Status status) {
 }
 
 void Daemon::signalled(int signal) {
-  if (finished_) return;
+  if (finished_ || (stopping_ && !ends_at_second_signal)) return;
   // A job that was broken off is not done, however often it was told to end.
   if (stopping_ || !on_stop)
     return finish(once_ ? Status(Error(Code::interrupted, "interrupted")) : Status());

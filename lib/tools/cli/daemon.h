@@ -63,6 +63,7 @@ class Daemon {
   void finish(Status status = {});
   // Asked when a signal wants the service to end; it calls finish() in its own time.
   Callback<void()> on_stop;
+  bool ends_at_second_signal = true;
 
  private:
   friend int run_daemon(const std::string&, const DaemonOptions&,
