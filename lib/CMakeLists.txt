@@ -135,7 +135,7 @@ sp_module(tools/check USES dr usage)
 sp_module(tools/stats USES check health audit LIBRARIES cpp-httplib Threads::Threads)
 sp_module(tools/compat USES cli)
 sp_module(tools/https USES cli LIBRARIES cpp-httplib Threads::Threads)
-sp_module(tools/csi USES cli nfs LIBRARIES cpp-httplib APART server_linux.cc)
+sp_module(tools/csi USES admin nfs LIBRARIES cpp-httplib APART server_linux.cc)
 
 # Only sp-csi needs protobuf and gRPC, so its module is no part of libsp. cmake does not look for them: they may be installed after it has run.
 set(csi_generated ${CMAKE_BINARY_DIR}/generated)
@@ -147,6 +147,11 @@ target_compile_options(sp_csi_messages PRIVATE -O0 -w)
 target_include_directories(sp_csi_messages SYSTEM PUBLIC ${csi_generated})
 target_link_libraries(sp_csi_messages PUBLIC protobuf grpc++ grpc gpr absl_synchronization Threads::Threads)
 target_link_libraries(sp_csi_objects PUBLIC sp_csi_messages)
+# The objects that `sp-csi manifests` shares with the Helm chart.
+file(GLOB chart_files CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/packaging/chart/common/*)
+add_custom_command(OUTPUT ${csi_generated}/chart_files.h DEPENDS ${chart_files} ${CMAKE_SOURCE_DIR}/packaging/chart-header.sh
+  COMMAND ${CMAKE_SOURCE_DIR}/packaging/chart-header.sh ${csi_generated} VERBATIM)
+target_sources(sp_csi_messages PRIVATE ${csi_generated}/chart_files.h)
 
 sp_module(sim USES http rebuild server nvme nvmf iscsi APART workload/journal_load.cc scale/scale_cluster.cc scale/scale_run.cc)
 

@@ -60,7 +60,7 @@ if [ "${PREFIX:-/usr}" != /usr ]; then
   done
   sed -i "s#/usr/sbin/sp-#$PREFIX/sbin/sp-#g" "$root/share/sp/sshd-sp-repl.conf" "$root/share/sp/setup/create.sh"
 fi
-cp -r packaging/monitoring/. lib/mgmt/web "$root/share/sp/"
+cp -r packaging/monitoring/. lib/mgmt/web packaging/chart "$root/share/sp/"
 install -d "$root/share/doc/sp"
 install -m 644 README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md STYLE.md LICENSE "$root/share/doc/sp/"
 sed -i 's#](packaging/monitoring/#](../../sp/#' "$root/share/doc/sp/README.md"

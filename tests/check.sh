@@ -36,6 +36,7 @@ tests_of() { # file
     man/* | completions/*) echo cli_consistency cli_generated ;;
     docs/guide.md) echo system_guide ;;
     packaging/monitoring/* | tests/alarms/*) echo system_alarm_rules ;;
+    packaging/chart* | packaging/image*) echo cli_csi cli_chart cli_image ;;
     packaging/*) echo cli_install cli_deb ;;
     examples/*) echo system_examples ;;
     tests/soak/*) echo cli_soak ;;

@@ -16,6 +16,29 @@ teardown() { [ -z "${service:-}" ] || kill "$service" 2>/dev/null || true; }
   assert_failure
 }
 
+@test "group snapshots are a choice, and no mark of the chart is left in the manifests" {
+  run sp-csi manifests --evictor https://a:1
+  refute_output --regexp '@[A-Z]+@|CSIVolumeGroupSnapshot|kind: VolumeGroupSnapshotClass'
+  assert_output --partial '"system:serviceaccount:sp-csi:sp-csi-evictor"'
+  run sp-csi manifests --group-snapshots
+  assert_output --regexp 'CSIVolumeGroupSnapshot=true.*kind: VolumeGroupSnapshotClass'
+  run sp-csi manifests --group-snapshots --no-snapshots
+  assert_failure 2
+}
+
+@test "what belongs to the chart refuses to run elsewhere" {
+  make_config
+  run env -u NODE_NAME sp-csi join-worker
+  assert_failure 2
+  assert_output --partial 'NODE_NAME is not set'
+  run sp-csi --controller --evict
+  assert_failure 2
+  run sp-block --release --pod "$BATS_TEST_TMPDIR"
+  assert_failure 2
+  run sp-host kubernetes a-name-that-is-too-long
+  assert_failure 2
+}
+
 @test "the evictor is a choice, and the options for shares are checked" {
   run sp-csi manifests
   refute_output --partial evictor

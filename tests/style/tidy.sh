@@ -239,6 +239,7 @@ done < <(sources 'tests/*.sh' 'tests/*.bats' 'tests/*.bash' '.ci/run' | xargs aw
 generated=$(mktemp -d)
 trap 'rm -rf "$unmatched" "$generated"' EXIT
 protoc -Ilib/tools/csi --cpp_out="$generated" csi.proto || fault "lib/tools/csi/csi.proto: see above"
+packaging/chart-header.sh "$generated" || fault "packaging/chart-header.sh: see above"
 export CPLUS_INCLUDE_PATH=$generated${CPLUS_INCLUDE_PATH:+:$CPLUS_INCLUDE_PATH}
 compile_alone() { # header: prints the compiler's first error
   local said

@@ -8,6 +8,7 @@ work=$(mktemp -d)
 export work
 trap 'rm -rf "$work"' EXIT
 protoc -Ilib/tools/csi --cpp_out="$work" csi.proto || exit 1
+packaging/chart-header.sh "$work" || exit 1
 export CPLUS_INCLUDE_PATH=$work${CPLUS_INCLUDE_PATH:+:$CPLUS_INCLUDE_PATH}
 
 newer_files() {

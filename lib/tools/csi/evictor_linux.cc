@@ -115,8 +115,7 @@ class Evictor {
  public:
   Evictor(api::ClientOptions access, Log& log) : cluster_(std::move(access), log), log_(log) {}
 
-  void look(const std::string& secret_path) {
-    const Result<Kubernetes> kubernetes = Kubernetes::from_secret(secret_path);
+  void look(const Result<Kubernetes>& kubernetes) {
     const Status status = kubernetes.ok() ? judge(*kubernetes) : kubernetes.error();
     if (status.ok()) return;
     if (is_missing(kubernetes)) {
@@ -275,11 +274,12 @@ class Evictor {
 
 }  // namespace
 
-void run_evictor(api::ClientOptions access, const std::string& secret_path, Log& log) {
+void run_evictor(api::ClientOptions access, const std::function<Result<Kubernetes>()>& account,
+                 Log& log) {
   access.timeout = cluster_timeout;
   Evictor evictor(std::move(access), log);
   while (true) {
-    evictor.look(secret_path);
+    evictor.look(account());
     std::this_thread::sleep_for(round_pause);
   }
 }

@@ -7,10 +7,12 @@
 #pragma once
 #include "api/client.h"
 #include "platform/base/log.h"
+#include "tools/csi/kubernetes_linux.h"
 
 namespace sp::csi {
 
-// It does nothing while there is no file at `secret_path`.
-[[noreturn]] void run_evictor(api::ClientOptions access, const std::string& secret_path, Log& log);
+// It does nothing while `account` gives Code::not_found.
+[[noreturn]] void run_evictor(api::ClientOptions access,
+                              const std::function<Result<Kubernetes>()>& account, Log& log);
 
 }  // namespace sp::csi

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdlib>
 
 #include "cluster/wire/secrets.h"
 #include "platform/base/units.h"
@@ -60,6 +61,23 @@ Result<Kubernetes> Kubernetes::from_secret(const std::string& path) {
   return kubernetes;
 }
 
+Result<Kubernetes> Kubernetes::of_pod() {
+  const char* const host = std::getenv("KUBERNETES_SERVICE_HOST");
+  const char* const port = std::getenv("KUBERNETES_SERVICE_PORT");
+  const auto server = host == nullptr || port == nullptr
+                          ? std::nullopt
+                          : parse_api_server(fmt::format("https://{}:{}", host, port));
+  if (!server)
+    return Error(Code::invalid, "this is no pod of Kubernetes: see sp-kubernetes(7) for the chart");
+  const std::string folder = "/var/run/secrets/kubernetes.io/serviceaccount/";
+  Kubernetes kubernetes;
+  kubernetes.server_ = *server;
+  SP_TRY(kubernetes.token_, cli::read_text(folder + "token", cli::Secrecy::open));
+  SP_TRY(kubernetes.authority_, cli::read_text(folder + "ca.crt", cli::Secrecy::open));
+  SP_TRY(kubernetes.namespace_, os::read_small_file(folder + "namespace"));
+  return kubernetes;
+}
+
 Result<std::string> Kubernetes::send(const char* method, const std::string& path,
                                      const std::string& json) const {
   // The library reads authorities only from files.
@@ -79,7 +97,10 @@ Result<std::string> Kubernetes::send(const char* method, const std::string& path
   request.method = method;
   request.path = path;
   request.headers = {{"Authorization", "Bearer " + token_}, {"Accept", "application/json"}};
-  if (!json.empty()) request.headers.emplace("Content-Type", "application/merge-patch+json");
+  const bool is_patch = request.method == "PATCH";
+  if (!json.empty())
+    request.headers.emplace("Content-Type",
+                            is_patch ? "application/merge-patch+json" : "application/json");
   request.body = json;
   request.content_receiver = [&body](const char* data, size_t size, uint64_t, uint64_t) {
     return body.append(data, size).size() <= answer_bytes_max;
@@ -89,9 +110,12 @@ Result<std::string> Kubernetes::send(const char* method, const std::string& path
   if (!answer)
     return Error(Code::unreachable,
                  fmt::format("no answer of {} ({})", who, httplib::to_string(answer.error())));
-  if (answer->status == 200) return body;
-  return Error(Code::failed, fmt::format("{} answers {} {} with {}: {}", who, method, path,
-                                         answer->status, body.substr(0, complaint_bytes_max)));
+  if (answer->status / 100 == 2) return body;
+  const Code code = answer->status == 404   ? Code::not_found
+                    : answer->status == 409 ? Code::stale
+                                            : Code::failed;
+  return Error(code, fmt::format("{} answers {} {} with {}: {}", who, method, path, answer->status,
+                                 body.substr(0, complaint_bytes_max)));
 }
 
 Result<api::Value> Kubernetes::get(const std::string& path) const {
@@ -101,6 +125,19 @@ Result<api::Value> Kubernetes::get(const std::string& path) const {
 
 Status Kubernetes::patch(const std::string& path, const std::string& json) const {
   SP_CHECK(send("PATCH", path, json));
+  return {};
+}
+
+Status Kubernetes::create(const std::string& path, const std::string& json) const {
+  SP_CHECK(send("POST", path, json));
+  return {};
+}
+
+Status Kubernetes::remove(const std::string& path, const std::string& resource_version) const {
+  api::Json json;
+  json.begin_object().key("preconditions").begin_object();
+  json.put("resourceVersion", resource_version).end_object().end_object();
+  SP_CHECK(send("DELETE", path, json.take()));
   return {};
 }
 

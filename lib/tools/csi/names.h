@@ -7,7 +7,8 @@ inline constexpr char driver_name[] = "sp-csi";
 inline constexpr char controller_folder[] = "/run/sp-csi";
 inline constexpr char controller_socket_name[] = "controller.sock";
 
-// The taint of an evicted worker. Its value is the prefix, and then the boot id of the worker.
+// The taint of an evicted worker. Its value is the prefix, and then the boot id of the worker. The
+// admission policy in packaging/chart/common/evictor.yaml allows only this taint.
 inline constexpr char eviction_taint[] = "node.kubernetes.io/out-of-service";
 inline constexpr char eviction_value_prefix[] = "sp-csi.";
 inline constexpr char api_server_annotation[] = "sp-csi/api-server";  // of the evictor's Secret

@@ -153,6 +153,14 @@ Error serve_and_exit(const std::string& socket, const Methods& methods, Log& log
   ::_exit(received == failure_signal ? cli::exit_failed : cli::exit_done);
 }
 
+void await_free_socket(const std::string& socket) {
+  const auto is_taken = [&socket] {
+    const Result<os::Fd> lock = lock_socket(socket);
+    return !lock.ok() && lock.error().code() == Code::refused;
+  };
+  while (is_taken()) std::this_thread::sleep_for(std::chrono::milliseconds(200));
+}
+
 void fail_service() { ::kill(::getpid(), failure_signal); }
 
 }  // namespace sp::csi

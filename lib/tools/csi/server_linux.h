@@ -12,6 +12,9 @@ namespace sp::csi {
 Error serve_and_exit(const std::string& socket, const Methods& methods, Log& log,
                      const std::function<void()>& background = {});
 
+// Returns when no other process listens at the socket.
+void await_free_socket(const std::string& socket);
+
 // From any thread: ends the process with exit code 1, so that systemd starts it again.
 void fail_service();
 

@@ -1,10 +1,12 @@
 #include "tools/csi/service_linux.h"
 
 #include <filesystem>
+#include <thread>
 
 #include "tools/cli/api_access.h"
 #include "tools/cli/text_file.h"
 #include "tools/cli/token_file.h"
+#include "tools/csi/admission_linux.h"
 #include "tools/csi/controller.h"
 #include "tools/csi/evictor_linux.h"
 #include "tools/csi/names.h"
@@ -64,14 +66,26 @@ Result<api::ClientOptions> access_for_shares(const cli::Config& config, NodeId n
   return access;
 }
 
-}  // namespace
-
-Error run_controller(const ServiceOptions& options) {
+Result<cli::Config> config_of_controller(const ServiceOptions& options) {
   SP_TRY(cli::Config config, options.cluster.load());
   // Kubernetes must get neither the node's token nor the local socket, which have all rights.
   config.token_file = file_beside(config, "token.sp-csi");
   if (auto token = cli::load_token(config); !token.ok())
     return std::move(token).error().with("the controller needs its own token (sp-kubernetes(7))");
+  return config;
+}
+
+}  // namespace
+
+Status run_worker_removal(const ServiceOptions& options) {
+  SP_TRY(const cli::Config config, config_of_controller(options));
+  SP_TRY(api::ClientOptions access, cli::api_options(config));
+  Log log = service_log(options);
+  return remove_all_workers(std::move(access), log);
+}
+
+Error run_controller(const ServiceOptions& options) {
+  SP_TRY(const cli::Config config, config_of_controller(options));
   const auto node = static_cast<NodeId>(options.cluster.node.value_or(0));
   SP_TRY(const api::ClientOptions access, cli::api_options(config, node));
   Log log = service_log(options);
@@ -81,7 +95,14 @@ Error run_controller(const ServiceOptions& options) {
     SP_TRY(api::ClientOptions for_shares, access_for_shares(config, node));
     cluster.shares = &shares.emplace(options.shares, std::move(for_shares), log);
   }
-  const auto evict = [&] { run_evictor(access, file_beside(config, "evictor.sp-csi"), log); };
+  const auto account = [&] {
+    return options.evicts ? Kubernetes::of_pod()
+                          : Kubernetes::from_secret(file_beside(config, "evictor.sp-csi"));
+  };
+  const auto evict = [&] {
+    if (options.is_in_pod) std::thread([&] { run_admission(access, log); }).detach();
+    run_evictor(access, account, log);
+  };
   Methods methods;
   add_identity_methods(methods);
   add_controller_methods(methods, cluster);
@@ -102,6 +123,8 @@ Error run_worker(const ServiceOptions& options) {
   add_identity_methods(methods);
   add_node_methods(methods, worker);
   add_registration_methods(methods, socket, log);
+  // In an upgrade, the old pod keeps the socket until this pod is ready.
+  if (options.is_in_pod) await_free_socket(socket);
   return serve_and_exit(socket, methods, log);
 }
 
