@@ -8,13 +8,13 @@ TIME ?= 600
 Q := $(if $(V),,@)
 # $(COMPILE) FOLDER [TARGET...]
 COMPILE := JOBS=$(JOBS) V=$(V) tests/style/compile.sh
-DEPS := $(addprefix deps-,build demo programs csi deb deb-portable rpm watch format tidy test test-all html)
+DEPS := $(addprefix deps-,build demo programs csi deb deb-portable rpm image watch format tidy test test-all html)
 # Packages, installations and benchmarks have a build of their own, in which everything is fully optimised.
 RELEASE := $(BUILD)-release$(if $(PGO),-pgo)
 RUN_TESTS := JOBS=$(JOBS) tests/run.sh
 
 .DEFAULT_GOAL := programs
-.PHONY: build configure programs csi release-csi install-csi deb deb-portable rpm portable-host install-compat demo test test-all test-rest check release html tidy format sanitize sanitize-build fuzz bench profile seeds system-seeds soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
+.PHONY: build configure programs csi release-csi install-csi deb deb-portable rpm image portable-host install-compat demo test test-all test-rest check release html tidy format sanitize sanitize-build fuzz bench profile seeds system-seeds soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
 # Only one target at a time can install packages. The compiler and the tests have their own JOBS.
 .NOTPARALLEL:
 
@@ -44,6 +44,7 @@ help:
 	@echo "make deb        the Debian packages sp, sp-compat and sp-csi, into $(BUILD)/; then see man/sp-install.7"
 	@echo "make deb-portable  the same with their libraries, for any recent Debian, Ubuntu or Proxmox, into $(BUILD)/portable/"
 	@echo "make rpm        the same as RPM packages, for RHEL 9 and later, into $(BUILD)/; see docs/platforms.md"
+	@echo "make image      the container image of the Helm chart, as an OCI archive, into $(BUILD)/; see man/sp-kubernetes.7"
 	@echo "make deps       install all Debian packages that any target needs (root); each target also installs its own"
 	@echo "make deps-watch install what examples/local-cluster.sh watch needs (root)"
 	@echo "make completions  write the bash completions again from the --help of the commands"
@@ -180,6 +181,9 @@ deb-portable: portable-host deps-deb-portable release-csi
 
 rpm: portable-host deps-rpm release-csi
 	$(Q)BUILD=$(RELEASE) OUT=$(or $(OUT),$(BUILD)) packaging/rpm.sh
+
+image: deps-image release-csi
+	$(Q)BUILD=$(RELEASE) OUT=$(or $(OUT),$(BUILD)) packaging/image.sh
 
 completions: programs csi
 	$(Q)completions/table.sh $(BUILD)/bin >$(BUILD)/commands.tsv

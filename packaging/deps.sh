@@ -30,6 +30,7 @@ watch=(victoria-metrics prometheus-alertmanager python3-aiosmtpd libjs-dygraphs 
 deb=(dpkg-dev "${backup[@]}" "${csi[@]}")
 portable=("${deb[@]}" patchelf)
 rpm=("${portable[@]}" rpm confget libjs-dygraphs)
+image=(umoci kmod xfsprogs e2fsprogs mount "${deb[@]}")
 format=(git clang-format)
 tidy=(
   clang clang-tidy shellcheck shfmt mandoc eslint node-typescript flake8 mypy
@@ -51,7 +52,7 @@ test_all=(
   nfs-ganesha nfs-ganesha-vfs xfsprogs
   prometheus prometheus-node-exporter
   chromium chromium-driver
-  "${test[@]}" "${test_libraries[@]}" "${watch[@]}" "${rpm[@]}"
+  "${test[@]}" "${test_libraries[@]}" "${watch[@]}" "${rpm[@]}" "${image[@]}"
 )
 
 group=test-all only_list=''
@@ -71,6 +72,7 @@ case $group in
   deb) packages=("${build[@]}" "${deb[@]}") ;;
   deb-portable) packages=("${build[@]}" "${portable[@]}") ;;
   rpm) packages=("${build[@]}" "${rpm[@]}") ;;
+  image) packages=("${build[@]}" "${image[@]}") ;;
   watch) packages=("${watch[@]}") ;;
   format) packages=("${format[@]}") ;;
   tidy) packages=("${build[@]}" "${tidy[@]}") ;;
@@ -82,7 +84,7 @@ case $group in
   debian13) packages=("${debian13[@]}") ;;
   cross-arm64) packages=("${cross_arm64[@]}") ;;
   all) packages=("${build[@]}" "${test_all[@]}" "${tidy[@]}" "${format[@]}") ;;
-  *) echo "deps.sh: there is no group '$group': choose build, demo, programs, csi, deb, deb-portable, rpm, watch, format, tidy, test, test-all, html, none, libraries, debian13, cross-arm64 or all" >&2; exit 2 ;;
+  *) echo "deps.sh: there is no group '$group': choose build, demo, programs, csi, deb, deb-portable, rpm, image, watch, format, tidy, test, test-all, html, none, libraries, debian13, cross-arm64 or all" >&2; exit 2 ;;
 esac
 mapfile -t packages < <(printf '%s\n' "${packages[@]}" "$@" | sort -u)
 if [ -n "$only_list" ]; then

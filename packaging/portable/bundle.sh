@@ -3,29 +3,10 @@
 # Each library stays a shared object that the user can replace, as the LGPL requires.
 packaging/portable/check-host.sh
 
-# Their code is compiled into the programs.
-header_packages=(libcli11-dev libtomlplusplus-dev nlohmann-json3-dev robin-map-dev)
-
-add_licence() { # our package, Debian's package, what we bundle of it...
-  local folder=$stage/$1/usr/share/licenses/$1 notice=/usr/share/doc/$2/copyright source source_version text part
-  source=$(dpkg-query -W -f '${source:Package}\n' "$2" | sort -u)
-  source_version=$(dpkg-query -W -f '${source:Version}\n' "$2" | sort -u)
-  install -D -m 644 "$notice" "$folder/$source.copyright"
-  # Debian's notices only refer to the common licences, which other systems do not have.
-  for text in /usr/share/common-licenses/*; do
-    if grep -qF "$text" "$notice"; then install -m 644 "$text" "$folder/"; fi
-  done
-  install -m 644 LICENSE packaging/portable/NOTICE "$folder/"
-  for part in "${@:3}"; do printf '%s\t%s=%s\n' "$part" "$source" "$source_version"; done >>"$folder/bundled.tsv"
-}
-
-debian_package_of() { # file
-  local path
-  path=$(realpath "$1")
-  # dpkg knows some files of /usr/lib by their path in /lib.
-  { dpkg-query -S "$path" "${path#/usr}" 2>/dev/null || true; } | cut -d: -f1 | grep -m 1 . ||
-    { echo "$1 is not from a Debian package, so its licence is unknown. Build with Debian's library." >&2; return 1; }
-}
+# shellcheck disable=SC2034 # for licences.sh
+our_notice=packaging/portable/NOTICE
+# shellcheck source=packaging/licences.sh
+. packaging/licences.sh
 
 # Debian's shared libstdc++ needs glibc 2.36. This links its static archive into one with the same symbol versions.
 link_libstdcxx() { # Debian's shared library, the new one

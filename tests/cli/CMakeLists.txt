@@ -10,5 +10,5 @@ foreach(suite ${suites})
   set_tests_properties(cli_${name} PROPERTIES LABELS "cli;quick" TIMEOUT 300
     ENVIRONMENT "SP_BIN=${CMAKE_BINARY_DIR}/bin;SP_SOURCE=${CMAKE_SOURCE_DIR}")
 endforeach()
-# They need the packages for series and alarms, and rpm.
-set_tests_properties(cli_portable cli_watch PROPERTIES LABELS cli)
+# They need the packages for series and alarms, rpm, and umoci.
+set_tests_properties(cli_image cli_portable cli_watch PROPERTIES LABELS cli)
