@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # kubernetes.sh [examples|eviction|eviction_rules]: sp-kubernetes(7) in a real Kubernetes. The control plane and the sidecars are processes in a network
 # namespace without a route. The sidecars have the arguments and the account of our manifests. A worker is an emulated machine: kubernetes_worker.sh.
-# kubernetes_eviction.sh has the last two parts. Needs root.
+# kubernetes_eviction.sh has the last two parts, and kubernetes_chart.sh tests the Helm chart instead of the packages. Needs root.
 #   KUBERNETES=FOLDER     has the programs that are listed below; without it, the test is skipped
 #   SNAPSHOT_CRDS=FOLDER  has the resource definitions of the snapshot controller, as snapshot.*.yaml; only the examples need them
 # shellcheck disable=SC1091,SC2016,SC2034,SC2120,SC2154 # what the sourced files set and use
@@ -19,65 +19,9 @@ if [ "${1:-}" != --inside ]; then
 fi
 ip link set lo up
 . "$(dirname "$0")/csi_cluster.sh"
-# Under emulation on a busy computer, these options make a guest several times faster.
-export APPEND=${APPEND:-nosmp norandmaps mitigations=off}
 declare -A runner_of=()
-share=$dir/share server=https://127.0.0.1:6443 looks=12000
-export PATH=$KUBERNETES:$PATH KUBECONFIG=$share/admin.conf KUBECACHEDIR=$dir/cache
-
-step() { echo "== $* ($SECONDS s)"; }
-launch() { "$@" >"$dir/$1.log" 2>&1 & pid_of[$1]=$!; }
-await() { kubectl wait --timeout 300s "$1" --for "jsonpath={$2}=$3" || { kubectl get events >&2; fail "$*"; }; }
-example() { # name: the block of the man page that has this object
-  awk -v name="metadata: {name: $1}" '/^\.Ed/ && index(text, name) { printf "%s", text } { text = text $0 "\n" } /^\.Bd/ { text = "" }' "$root/man/sp-kubernetes.7"
-}
-apply() { kubectl apply -f -; }
-volume_of() { echo "k8s-$(kubectl get pvc "$1" -o 'jsonpath={.spec.volumeName}')"; }
-await_detached() { kubectl wait --timeout 300s --for delete volumeattachments --all; }
-kubeconfig() { # token
-  echo "{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c, user: c}}], users: [{name: c, user: {token: '$1'}}],
-    clusters: [{name: c, cluster: {server: '$server', certificate-authority-data: '$(base64 -w0 "$dir/api.crt")'}}]}" | sed '1i ---'
-}
-start_pod() { # name, claim, script, how the container gets the claim
-  apply <<END
-apiVersion: v1
-kind: Pod
-metadata: {name: $1}
-spec:
-  nodeName: worker1
-  hostNetwork: true
-  restartPolicy: Never
-  automountServiceAccountToken: false
-  securityContext: {fsGroup: 1000}
-  volumes: [{name: v, persistentVolumeClaim: {claimName: $2}}]
-  containers:
-  - name: c
-    image: localhost/busybox:1
-    imagePullPolicy: Never
-    command: [/busybox, sh, -ec, '$3']
-    ${4:-"volumeMounts: [{name: v, mountPath: /v}]"}
-END
-}
-finish_pods() { for pod; do await "pod/$pod" .status.phase Succeeded && kubectl delete pod "$pod" || fail "$pod"; done; }
-
-start_control_plane() { # options of the controller manager
-  local token
-  token=$(openssl rand -hex 16)
-  openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=api -addext subjectAltName=IP:127.0.0.1 -keyout "$dir/api.key" -out "$dir/api.crt" 2>/dev/null
-  echo "$token,admin,1,system:masters" >"$dir/tokens"
-  kubeconfig "$token" >"$KUBECONFIG"
-  launch etcd --data-dir "$dir/etcd"
-  launch kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --advertise-address 127.0.0.1 --endpoint-reconciler-type none \
-    --tls-cert-file "$dir/api.crt" --tls-private-key-file "$dir/api.key" --token-auth-file "$dir/tokens" --authorization-mode RBAC \
-    --service-account-{signing-,}key-file="$dir/api.key" --service-account-issuer "$server" --service-cluster-ip-range 10.96.0.0/24
-  looks=300 wait_for 'sleep 1; kubectl get --raw /readyz &>/dev/null'
-  launch kube-controller-manager --kubeconfig "$KUBECONFIG" --secure-port 0 --leader-elect=false --root-ca-file "$dir/api.crt" \
-    --service-account-private-key-file "$dir/api.key" "$@"
-  [ ${#for_snapshots[@]} != 0 ] || return 0
-  cat "$SNAPSHOT_CRDS"/snapshot.*.yaml | apply
-  kubectl wait --for condition=Established crd --all
-  launch snapshot-controller --kubeconfig "$KUBECONFIG"
-}
+api_address=127.0.0.1 in_network=() looks=12000
+. "$(dirname "$0")/kubernetes_plane.sh"
 
 start_sidecars() {
   local words
@@ -104,7 +48,6 @@ await_worker() { wait_for "kill -0 ${runner_of[$1]} || fail '$1 has ended'; grep
 signal_workers() { for worker in "${@:2}"; do kill "-$1" "$(cat "$dir/$worker/qemu.pid")"; done; } # signal, names...
 eval "leave() { signal_workers KILL \"\${!runner_of[@]}\" 2>/dev/null; $(declare -f leave | sed 1d); }"
 
-mkdir "$share"
 if [[ ${2:-} == eviction* ]]; then
   . "$(dirname "$0")/kubernetes_eviction.sh"
   "part_$2"

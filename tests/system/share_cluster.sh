@@ -31,10 +31,11 @@ with_volume() { # volume, command
   wait "$server"
 }
 
+show_failure() { :; } # a test may show more
 cleanup() {
   status=$?
   set +e
-  [ "$status" -eq 0 ] || tail -n 25 "$dir"/cluster/log/nfs*.log "$dir"/*.log >&2
+  [ "$status" -eq 0 ] || { tail -n 25 "$dir"/cluster/log/nfs*.log "$dir"/*.log; show_failure; } >&2
   remove_network
   for node in 1 2 3; do timeout 60 sp-nfs --node "$node" --release; done
   rm -rf --one-file-system "$dir"
