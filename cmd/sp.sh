@@ -33,7 +33,6 @@ Health and monitoring:
 
 Nodes and disks:
   setup       Create, change, upgrade and shut down a cluster.
-  setup-plan  Print the decisions of sp-setup.
   node        List, add and remove nodes, and plan their maintenance.
   system      Join several clusters into one system with one management.
   disk        List, drain, eject and forget the disks of the cluster.
@@ -80,7 +79,8 @@ Services, which systemd starts:
   grant       Give the other services their files and drives.
   stat        Collect the metrics of this node.
 
-Development:
+For scripts and developers:
+  setup-plan  Print the decisions of sp-setup.
   sim         Simulate clusters under faults.
 END
 }
@@ -88,7 +88,9 @@ END
 usage() {
   cat <<END
 Usage: sp COMMAND [ARGUMENT...]
-       sp help [COMMAND | TOPIC]
+       sp help [COMMAND | TOPIC | CODE]
+
+Start with 'sp help guide'. It leads from the installation to a restore.
 
 $(commands_by_task)
 
@@ -99,7 +101,7 @@ Options:
   --version                   Print the version and exit.
 
 'sp volume list' runs 'sp-volume list'. 'sp help volume' opens its manual page.
-Start with 'sp help overview' or 'sp help install'. After a failure, read 'sp help recovery'.
+For a code that sp-status prints, such as DISK-DOWN, 'sp help DISK-DOWN' says what to do.
 END
 }
 
@@ -126,7 +128,26 @@ pages() {
   done
 }
 
-topics() { pages | cut -d' ' -f1 | sort -u; }
+page_of() { # topic
+  pages | topic=$1 awk '$1 == ENVIRON["topic"] && !found++ { sub(/^[^ ]+ /, ""); print }'
+}
+
+recovery_source() {
+  local path
+  path=$(page_of recovery)
+  [ -z "$path" ] || gzip -dcf "$path"
+}
+
+# The codes of the findings of sp-status.
+codes() { recovery_source | LC_ALL=C sed -nE 's/^\.Ss ([A-Z-]+)$/\1/p'; }
+
+topics() {
+  {
+    echo guide
+    pages | cut -d' ' -f1
+  } | sort -u
+  codes
+}
 
 # did_you_mean WORD: the nearest of the words on standard input, by the rules of
 # lib/tools/cli/nearest_word.cc.
@@ -195,17 +216,47 @@ run_command() { # name, arguments
   fail 3 "sp-$name is not installed: it is neither in $here nor in PATH"
 }
 
+open_guide() {
+  local path=$real/../docs/guide.md
+  [ -e "$path" ] || path=$real/../share/sp/guide.md
+  [ -e "$path" ] || fail 3 "$path is missing: install the package sp again"
+  if [ -t 1 ] && [ -n "${PAGER:-$(command -v less)}" ]; then
+    exec sh -c "${PAGER:-less}" <"$path"
+  fi
+  exec cat "$path"
+}
+
+# The section of sp-recovery(7) for this code, as a page of its own.
+section_source() { # code
+  recovery_source | awk -v code="$1" '
+    /^\.S[hs] / { is_inside = ($0 == ".Ss " code) }
+    is_inside { sub(/^\.Ss/, ".Sh") }
+    is_inside || /^\.(Dd|Dt|Os)/
+    END {
+      print ".Sh SEE ALSO\n.Ic sp help recovery"
+      print "opens all sections, and lists the actions that can destroy data."
+    }'
+}
+
+# Returns only if no program can show the page. Without a path, the page is on standard input.
+show_page() { # [path]
+  if command -v man >/dev/null; then exec man -l "${1:--}"; fi
+  if command -v mandoc >/dev/null; then exec mandoc -a "$@"; fi
+}
+
 open_page() { # topic
   local topic=${1#sp-} path
-  path=$(pages |
-    topic=$topic awk '$1 == ENVIRON["topic"] && !found++ { sub(/^[^ ]+ /, ""); print }')
+  [ "$topic" != guide ] || open_guide
+  path=$(page_of "$topic")
   if [ -n "$path" ]; then
-    if command -v man >/dev/null; then exec man -l "$path"; fi
-    if command -v mandoc >/dev/null; then exec mandoc -a "$path"; fi
-    is_command "$topic" || fail 1 "cannot show $path: install the package man-db"
+    show_page "$path"
+  elif grep -qxF -- "${topic^^}" <<<"$(codes)"; then
+    path=$(page_of recovery)
+    show_page < <(section_source "${topic^^}")
   fi
   # Small systems have no manual pages, or no program to show them.
   if is_command "$topic"; then run_command "$topic" --help; fi
+  [ -z "$path" ] || fail 1 "cannot show $path: install the package man-db"
   fail 2 "there is no manual page about '$topic'$(topics |
     did_you_mean "$topic")"$'\n'"Try: sp --topics"
 }

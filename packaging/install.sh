@@ -47,8 +47,9 @@ install -m 644 completions/sp-setup.bash "$root/share/bash-completion/completion
 install -m 755 cmd/sp-confine.sh "$root/sbin/sp-confine"
 install -m 644 completions/sp-confine.bash "$root/share/bash-completion/completions/sp-confine"
 install -m 755 cmd/sp-demo.sh "$root/sbin/sp-demo"
-# The copy among the examples is not enough, because dpkg may leave out share/doc.
+# The copies among the documents are not enough, because dpkg may leave out share/doc.
 install -m 755 examples/local-cluster.sh "$root/share/sp/"
+install -m 644 docs/guide.md "$root/share/sp/"
 install -m 644 completions/sp-demo.bash "$root/share/bash-completion/completions/sp-demo"
 install -m 755 lib/tools/vcctl/guest-agent.sh "$root/share/sp/"
 install -m 755 cmd/sp-watch.sh "$root/sbin/sp-watch"

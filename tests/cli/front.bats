@@ -65,6 +65,38 @@ install_alone() {
   assert_equal "$(comm -23 <(sp --commands | sort) <(sp --topics | sort))" ""
 }
 
+@test "sp names the guide first, and sp help guide shows it" {
+  run sp
+  assert_line --index 2 --partial "sp help guide"
+  sp help guide | cmp - "$SP_SOURCE/docs/guide.md"
+  sp --topics | grep -x guide
+  install_alone
+  run "$root/sbin/sp" help guide
+  assert_failure 3
+  install -D -t "$root/share/sp" "$SP_SOURCE/docs/guide.md"
+  "$root/sbin/sp" help guide | cmp - "$SP_SOURCE/docs/guide.md"
+  run env PAGER='sed -n 1s/^/paged:/p' script -qec "'$root/sbin/sp' help guide" /dev/null </dev/null
+  assert_output --regexp '^paged:# '
+}
+
+@test "sp help CODE shows the section of sp-recovery(7) for that code, and no other" {
+  install_alone
+  printf '#!/bin/sh\nmandoc -T ascii | sed "s/.\b//g"\n' >"$root/sbin/man"
+  mkdir -p "$root/share/man/man7"
+  gzip <"$SP_SOURCE/man/sp-recovery.7" >"$root/share/man/man7/sp-recovery.7.gz"
+  codes=$(sed -nE 's/^SP_FINDING\(([a-z_]+),.*/\1/p' "$SP_SOURCE/lib/api/finding_codes.def" | tr 'a-z_' 'A-Z-')
+  assert_equal "$("$root/sbin/sp" --topics | grep '^[[:upper:]]' | sort)" "$(sort <<<"$codes")"
+  for code in DISK-DOWN disk-down NETWORK SAFEGUARD; do
+    run env PATH="$root/sbin:$PATH" sp help "$code"
+    assert_success
+    assert_equal "$(grep -xE ' {0,3}[[:upper:]][[:alpha:] -]+' <<<"$output" | xargs)" "${code^^} SEE ALSO"
+    [ "${#lines[@]}" -gt 8 ]
+  done
+  run sp help DISK-DWON
+  assert_failure 2
+  assert_output --partial "(did you mean 'DISK-DOWN'?)"
+}
+
 @test "without its page a command prints its help" {
   install_alone
   run "$root/sbin/sp" help volume </dev/null

@@ -20,6 +20,10 @@ setup() { root=$BATS_FILE_TMPDIR/root/usr; }
   done < <(sed -nE 's/^\.Xr (sp[a-z.-]*) ([1-8]).*/\1.\2/p' "$SP_SOURCE"/man/*.[1-8] | sort -u)
 }
 
+@test "the installed sp shows the guide" {
+  "$root/sbin/sp" help guide | cmp - "$SP_SOURCE/docs/guide.md"
+}
+
 @test "the installed documents have no dead links" {
   while IFS=: read -r page target; do
     [ -e "${page%/*}/$target" ] || fail "${page##*/} links to $target, which is not installed"
