@@ -274,6 +274,10 @@ case ${1---help} in
   --topics) topics ;;
   -*)
     hint=$(printf '%s\n' --help --version --commands --topics | did_you_mean "$1")
+    # Such as the -s of Ceph.
+    if [ -z "$hint" ] && tasks=$(run_command find -- ceph "$1" 2>/dev/null | sed 's/^/  /'); then
+      fail 2 "unknown option '$1'. Did you mean:"$'\n'"$tasks"$'\n'"Try: sp --help"
+    fi
     fail 2 "unknown option '$1'$hint:" \
       "the options of a command come after its name"$'\n'"Try: sp --help"
     ;;

@@ -72,6 +72,9 @@ lvcreate -s -n a|sp-snap create
 cancel drain|drain DISK --cancel
 import ova|--source-format
 qm importdisk 100 a|--source-format
+-s|sp-status
+pg stat|sp-status
+DISK-DOWN|sp help DISK-DOWN
 END
 }
 
@@ -91,6 +94,14 @@ replace a drive|sp-setup --replace-disk DISK DRIVE
 delete volumes|sp-volume delete NAME
 osd out 3|sp-disk drain DISK
 tenant|sp-tenant create NAME
+zfs diff tank/a@monday|sp-snap diff SNAPSHOT
+vgcfgbackup|sp-state save FILE
+rbd lock rm a|sp-attach NAME --force
+rbd lock ls a|sp-attach --list
+DISK-DOWN|sp help DISK-DOWN
+node-down|sp help NODE-DOWN
+NETWORK|sp help NETWORK
+network|sp-node reload
 END
   run sp-find
   refute_output --partial -- --yes

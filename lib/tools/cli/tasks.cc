@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <cctype>
 
+#include "api/findings.h"
+
 namespace sp::cli {
 
 namespace {
@@ -72,6 +74,21 @@ size_t foreign_length(const AdminTask& task, const Words& words) {
   return longest;
 }
 
+// Some codes are plain words too, such as NETWORK. Only their capitals tell them apart.
+std::vector<AdminTask> tasks_of_finding(std::string word) {
+  static const Words commands = [] {
+    Words all;
+    for (const api::FindingCode code : api::finding_codes())
+      all.push_back("sp help " + api::code_text(code));
+    return all;
+  }();
+  if (word.find('-') != std::string::npos)
+    for (char& c : word) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  const auto found = std::find(commands.begin(), commands.end(), "sp help " + word);
+  if (found == commands.end()) return {};
+  return {AdminTask{"", "", "", *found, "Read what this finding means, and what to do."}};
+}
+
 template <class Fits>
 std::vector<AdminTask> tasks_where(Fits fits) {
   std::vector<AdminTask> found;
@@ -86,6 +103,7 @@ std::span<const AdminTask> all_tasks() { return admin_tasks; }
 
 std::vector<AdminTask> find_tasks(const std::vector<std::string>& given) {
   std::string line = fmt::format("{}", fmt::join(given, " "));
+  if (auto of_finding = tasks_of_finding(line); !of_finding.empty()) return of_finding;
   for (char& c : line) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   Words words = parts_of(line, " -_");
   if (words.empty()) return {};

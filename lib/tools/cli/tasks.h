@@ -18,6 +18,7 @@ struct AdminTask {
 std::span<const AdminTask> all_tasks();
 // The tasks of the foreign command with which the words begin. Otherwise those that have every
 // word, apart from numbers and fillers such as "the". No answer is better than a wrong one.
+// The code of a finding, such as DISK-DOWN, has one task: to read its section of the manual.
 std::vector<AdminTask> find_tasks(const std::vector<std::string>& words);
 // For a verb that this program, such as "sp-disk", does not have.
 std::vector<AdminTask> tasks_for_verb(const std::string& program, const std::string& verb);
