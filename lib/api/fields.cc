@@ -11,6 +11,7 @@
 #include "cluster/map/global_id.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/reason.h"
+#include "platform/base/text.h"
 #include "platform/base/units.h"
 
 namespace sp::api {
@@ -288,7 +289,7 @@ std::string global_id(const map::Map& map, VolumeId volume) {
 }
 
 std::optional<map::GlobalId> parse_global_id(std::string_view name) {
-  const std::string lower = map::lower_case(name);  // digits of ids have no case
+  const std::string lower = lower_case(name);  // digits of ids have no case
   const size_t middle = lower.find(".b.");
   uint64_t cluster = 0, serial = 0;
   if (!lower.starts_with('~') || middle == std::string::npos ||
@@ -330,7 +331,7 @@ Result<const map::Volume*> find_row(const map::Map& map, VolumeNames& names, std
   }
   if (name.starts_with('~')) {
     const std::string prefix = "~" + location_id(map.cluster.id) + ".";
-    if (map::lower_case(name).starts_with(prefix) || !map.system_members.empty()) return missing();
+    if (lower_case(name).starts_with(prefix) || !map.system_members.empty()) return missing();
     return Error(Code::not_found,
                  fmt::format("'{}' is not a {} of this cluster: its ids begin with {}",
                              name.substr(0, 200), what, prefix));

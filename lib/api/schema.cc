@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "platform/base/text.h"
+
 namespace sp::api {
 
 namespace {
@@ -14,15 +16,6 @@ template <class T>
 bool assign_if_given(T& into, std::optional<T> value) {
   if (value) into = std::move(*value);
   return value.has_value();
-}
-
-std::vector<std::string_view> words_of_choice(std::string_view rest) {
-  std::vector<std::string_view> words;
-  while (!rest.empty()) {
-    words.push_back(rest.substr(0, rest.find(' ')));
-    rest.remove_prefix(std::min(rest.size(), words.back().size() + 1));
-  }
-  return words;
 }
 
 void collect_marked(std::span<const MemberInfo> members, const Value& object, const Rule& mark,
@@ -97,8 +90,10 @@ bool Schema::read(Key key, const Value& value, std::string& into, const Rule& ru
   if (value.text() == nullptr) return wrong(key, "a text");
   if (rule.form == Form::name || (rule.form == Form::name_or_none && !value.text()->empty()))
     return assign_if_given(into, reader_->name(key, rule.name_kind));
-  if (rule.form == Form::choice && reader_->choice(key, words_of_choice(rule.words)).empty())
-    return false;
+  if (rule.form == Form::choice) {
+    const std::vector<std::string> words = split_text(rule.words, " ");
+    if (reader_->choice(key, {words.begin(), words.end()}).empty()) return false;
+  }
   into = *value.text();
   return true;
 }

@@ -4,14 +4,14 @@
 #include <cctype>
 #include <string>
 
+#include "platform/base/text.h"
+
 namespace sp::api {
 
 namespace {
 
 bool is_name_for_token(std::string_view text) {
-  std::string name;
-  for (const char c : text.substr(0, text.find_last_not_of(" \t") + 1))
-    name += static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  const std::string name = lower_case(text.substr(0, text.find_last_not_of(" \t") + 1));
   return name.ends_with("token") &&
          name.find_first_not_of("abcdefghijklmnopqrstuvwxyz_- ") == std::string::npos;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/target_rules.h"
+#include "platform/base/text.h"
 
 namespace sp::iscsi {
 namespace {
@@ -28,7 +29,7 @@ std::string send_targets(const target::View& view, const Terms& terms, std::stri
     add_key(text, "SendTargets", "Reject");
     return text;
   }
-  const std::string wanted = value.empty() ? terms.target : map::lower_case(value);
+  const std::string wanted = value.empty() ? terms.target : lower_case(value);
   if (normal && wanted != terms.target) return text;
   for (const auto& [name, group] : view.groups) {
     if (group.portals.empty()) continue;

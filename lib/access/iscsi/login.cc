@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/target_rules.h"
+#include "platform/base/text.h"
 
 namespace sp::iscsi {
 namespace {
@@ -96,12 +97,12 @@ Login::Refusal Login::take_names(std::span<const Key> keys) {
       return refuse(LoginStatus::missing_parameter, "InitiatorName or TargetName is missing");
     if (!is_iscsi_name(*host) || (normal && !is_iscsi_name(*target)))
       return refuse(LoginStatus::initiator_error, "InitiatorName or TargetName is no iSCSI name");
-    terms_.host = map::lower_case(*host);
-    if (normal) terms_.target = map::lower_case(*target);
+    terms_.host = lower_case(*host);
+    if (normal) terms_.target = lower_case(*target);
   }
   const bool discovery = terms_.target.empty();
-  if ((host && map::lower_case(*host) != terms_.host) ||
-      (target && !discovery && map::lower_case(*target) != terms_.target) ||
+  if ((host && lower_case(*host) != terms_.host) ||
+      (target && !discovery && lower_case(*target) != terms_.target) ||
       (type && (type == "Discovery") != discovery))
     return refuse(LoginStatus::initiator_error, "it changes a name in the middle of its login");
   return std::nullopt;

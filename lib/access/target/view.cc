@@ -11,6 +11,7 @@
 #include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
 #include "cluster/map/target_uuid.h"
+#include "platform/base/text.h"
 
 namespace sp::target {
 namespace {
@@ -102,7 +103,7 @@ View view_of(const map::Map& map, map::Protocol protocol, ClientId self) {
   std::map<uint32_t, std::string> names;
   for (const auto& [name, row] : map.target_hosts) {
     if (map::protocol_of_host(name) != protocol) continue;
-    names[row.number] = protocol == map::Protocol::iscsi ? map::lower_case(name) : name;
+    names[row.number] = protocol == map::Protocol::iscsi ? lower_case(name) : name;
     view.hosts[names[row.number]] = host_of(map, row);
   }
   for (const auto& [id, row] : map.exports) {

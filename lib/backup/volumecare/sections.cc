@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "platform/base/text.h"
 #include "platform/base/units.h"
 
 namespace sp::care {
@@ -197,16 +198,7 @@ std::string text_of(const Section& section) {
   return text;
 }
 
-std::vector<std::string> words_of(std::string_view text) {
-  constexpr std::string_view between = " \t,";
-  std::vector<std::string> words;
-  for (size_t at = text.find_first_not_of(between); at != std::string_view::npos;) {
-    const size_t end = text.find_first_of(between, at);
-    words.emplace_back(text.substr(at, end - at));
-    at = text.find_first_not_of(between, end);
-  }
-  return words;
-}
+std::vector<std::string> words_of(std::string_view text) { return split_text(text, " \t,"); }
 
 bool is_plain_name(std::string_view name) {
   return !name.empty() && name.size() <= 64 && !name.starts_with('-') &&

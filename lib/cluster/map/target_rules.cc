@@ -9,6 +9,7 @@
 #include "cluster/map/network.h"
 #include "cluster/map/reach.h"
 #include "platform/base/planted.h"
+#include "platform/base/text.h"
 
 namespace sp::map {
 namespace {
@@ -161,13 +162,6 @@ bool target_is_up(const Map& map, Protocol protocol, ClientId client) {
 
 Protocol protocol_of_host(std::string_view name) {
   return name.starts_with("nqn.") ? Protocol::nvmf : Protocol::iscsi;
-}
-
-std::string lower_case(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return lower;
 }
 
 // ".internal" is the domain that is set aside for private use.

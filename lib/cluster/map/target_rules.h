@@ -41,7 +41,6 @@ bool target_is_up(const Map& map, Protocol protocol, ClientId client);
 
 // NVMe for what begins with "nqn.", else iSCSI.
 Protocol protocol_of_host(std::string_view name);
-std::string lower_case(std::string_view text);  // iSCSI names are compared so
 std::string base_name(const Map& map);
 std::string subsystem_name(const Map& map, const std::string& group);  // its NQN
 // The name that a new export of the volume gets.

@@ -1,5 +1,6 @@
 #include "cluster/map/tenant_rules.h"
 #include "platform/base/planted.h"
+#include "platform/base/text.h"
 
 #include <fmt/format.h>
 
@@ -17,15 +18,7 @@ bool is_being_frozen(const Map& map, VolumeId id) {
 
 }  // namespace
 
-std::vector<std::string> listed_words(std::string_view list) {
-  std::vector<std::string> words;
-  while (!list.empty()) {
-    const size_t end = std::min(list.find(' '), list.size());
-    if (end != 0) words.emplace_back(list.substr(0, end));
-    list.remove_prefix(std::min(end + 1, list.size()));
-  }
-  return words;
-}
+std::vector<std::string> listed_words(std::string_view list) { return split_text(list, " "); }
 
 bool may_use_template(const Tenant& tenant, const std::string& name) {
   return tenant.templates.empty() || std::ranges::count(listed_words(tenant.templates), name) > 0;

@@ -48,13 +48,6 @@ std::string range_text(const Hello& hello) {
   return least == hello.protocol_newest ? newest : std::to_string(least) + " to " + newest;
 }
 
-std::string hex(uint64_t value) {
-  std::array<std::byte, 8> bytes;
-  for (size_t i = 0; i < bytes.size(); ++i)
-    bytes[i] = static_cast<std::byte>(value >> (56 - 8 * i));
-  return to_hex(bytes);
-}
-
 bool sound_service(ServiceId id) {
   if (map::is_host(id.node)) return id == map::service_of_host(id.node);
   if (id.kind < ServiceKind::beacon || id.kind > ServiceKind::mgmt) return false;
@@ -126,10 +119,10 @@ Status Handshake::take_hello(Bytes bytes) {
   }
   const std::string who = service_text(service);
   if (hello.cluster != own_.cluster) {
-    return Error(Code::not_authorised, "handshake: " + who + " belongs to cluster " +
-                                           hex(hello.cluster) + ", this service to " +
-                                           hex(own_.cluster) +
-                                           "; check the cluster id in sp.toml of both");
+    return Error(Code::not_authorised,
+                 fmt::format("handshake: {} belongs to cluster {:016x}, this service to {:016x}; "
+                             "check the cluster id in sp.toml of both",
+                             who, hello.cluster, own_.cluster));
   }
   if (hello.incarnation != own_.incarnation) {
     return Error(Code::not_authorised, "handshake: " + who + " belongs to incarnation " +

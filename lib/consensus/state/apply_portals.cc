@@ -11,6 +11,7 @@
 #include "consensus/state/apply.h"
 #include "consensus/state/sealing.h"
 #include "consensus/state/targets.h"
+#include "platform/base/text.h"
 
 namespace sp::state {
 namespace {

@@ -1,5 +1,7 @@
 #include "consensus/state/columns.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <charconv>
 
@@ -233,11 +235,7 @@ bool from_limits_column(std::string_view text, size_t first, std::span<uint64_t>
   return limits_column(first, values) == text;
 }
 
-std::string hex_column(uint64_t value) {
-  char digits[16];
-  const auto end = std::to_chars(digits, digits + sizeof digits, value, 16).ptr;
-  return "0x" + std::string(digits, end);
-}
+std::string hex_column(uint64_t value) { return fmt::format("{:#x}", value); }
 
 bool from_hex_column(std::string_view text, uint64_t& value) {
   if (!text.starts_with("0x")) return false;

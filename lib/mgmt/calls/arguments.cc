@@ -6,6 +6,7 @@
 #include "cluster/map/target_rules.h"
 #include "mgmt/planning/scope.h"
 #include "platform/base/client_id.h"
+#include "platform/base/text.h"
 #include "platform/base/units.h"
 
 namespace sp::mgmt {
@@ -33,7 +34,7 @@ Result<const map::Node*> node_named(const map::Map& map, const std::string& give
   // Names of hosts have no case.
   if (found.empty())
     for (const auto& [id, node] : map.nodes)
-      if (map::lower_case(node.name) == map::lower_case(given)) found.push_back(&node);
+      if (lower_case(node.name) == lower_case(given)) found.push_back(&node);
   if (found.size() == 1) return found.front();
   if (found.empty())
     return Error(Code::not_found,

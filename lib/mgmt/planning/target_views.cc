@@ -11,6 +11,7 @@
 #include "cluster/map/target_uuid.h"
 #include "mgmt/planning/export_spread.h"
 #include "mgmt/planning/forms.h"
+#include "platform/base/text.h"
 
 namespace sp::mgmt {
 
@@ -92,9 +93,9 @@ const map::TargetHost* find_host(const map::Map& map, const std::string& name) {
   if (const auto row = map.target_hosts.find(name); row != map.target_hosts.end())
     return &row->second;
   if (map::protocol_of_host(name) != map::Protocol::iscsi) return nullptr;
-  const std::string lower = map::lower_case(name);
+  const std::string lower = lower_case(name);
   for (const auto& [other, row] : map.target_hosts)
-    if (map::protocol_of_host(other) == map::Protocol::iscsi && map::lower_case(other) == lower)
+    if (map::protocol_of_host(other) == map::Protocol::iscsi && lower_case(other) == lower)
       return &row;
   return nullptr;
 }

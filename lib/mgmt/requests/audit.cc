@@ -5,6 +5,7 @@
 #include <string>
 
 #include "audit/record.h"
+#include "platform/base/text.h"
 
 namespace sp::mgmt {
 
@@ -13,8 +14,8 @@ namespace {
 constexpr size_t audit_arguments_bytes_max = 2000, audit_text_bytes_max = 300;
 
 // By a part of the name: so a misspelt member, which is refused, is hidden too.
-bool names_secret(std::string name) {
-  for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+bool names_secret(std::string_view member) {
+  const std::string name = lower_case(member);
   return std::ranges::any_of(std::initializer_list<const char*>{"secr", "pass", "token", "key"},
                              [&](const char* part) { return name.find(part) != name.npos; });
 }

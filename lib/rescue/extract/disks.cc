@@ -1,5 +1,7 @@
 #include "rescue/extract/disks.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <numeric>
 #include <set>
@@ -14,13 +16,6 @@
 namespace sp::bare {
 
 namespace {
-
-std::string hex(uint64_t value) {
-  constexpr std::string_view digits = "0123456789abcdef";
-  std::string text(16, '0');
-  for (size_t i = text.size(); i > 0; value >>= 4) text[--i] = digits[value & 15];
-  return text;
-}
 
 // One disk after the other: first what tells who it is, then its store.
 struct Opening : std::enable_shared_from_this<Opening> {
@@ -82,10 +77,11 @@ struct Opening : std::enable_shared_from_this<Opening> {
     const auto first = std::ranges::find(disks, std::string(), &BareDisk::problem);
     for (const BareDisk& disk : disks)
       if (disk.problem.empty() && disk.superblock.cluster != first->superblock.cluster)
-        return fail(Error(Code::invalid, disk.path + " is of cluster " +
-                                             hex(disk.superblock.cluster) + ", " + first->path +
-                                             " of cluster " + hex(first->superblock.cluster) +
-                                             ": name the disks of one cluster"));
+        return fail(Error(
+            Code::invalid,
+            fmt::format(
+                "{} is of cluster {:016x}, {} of cluster {:016x}: name the disks of one cluster",
+                disk.path, disk.superblock.cluster, first->path, first->superblock.cluster)));
     const auto age = [&](size_t i) {
       const map::Mark& mark = disks[i].mark;
       return std::tuple(maps[i].has_value(), mark.incarnation, mark.era, mark.index);

@@ -1,8 +1,9 @@
 #include "rescue/rebuild/items.h"
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include <chrono>
+#include <ctime>
 #include <map>
 
 #include "cluster/map/band_rules.h"
@@ -276,15 +277,10 @@ std::vector<Difference> differences(const map::Map& before, const map::Map& afte
 }
 
 std::string date_text(int64_t ms) {
-  if (ms == 0) return "-";
-  using namespace std::chrono;
-  const sys_time<milliseconds> time{milliseconds(ms)};
-  const auto day = floor<days>(time);
-  const year_month_day date(day);
-  const hh_mm_ss clock(floor<seconds>(time - day));
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}Z", int(date.year()),
-                     unsigned(date.month()), unsigned(date.day()), clock.hours().count(),
-                     clock.minutes().count(), clock.seconds().count());
+  std::tm parts{};
+  const std::time_t time = ms / 1000;
+  if (ms == 0 || gmtime_r(&time, &parts) == nullptr) return "-";
+  return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", parts);
 }
 
 }  // namespace sp::rescue

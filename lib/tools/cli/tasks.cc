@@ -6,6 +6,7 @@
 #include <cctype>
 
 #include "api/findings.h"
+#include "platform/base/text.h"
 
 namespace sp::cli {
 
@@ -25,26 +26,16 @@ constexpr std::string_view filler_words = "a an the my of to from for how do i";
 
 using Words = std::vector<std::string>;
 
-Words parts_of(std::string_view text, std::string_view separators) {
-  Words parts;
-  for (size_t at = 0; (at = text.find_first_not_of(separators, at)) != std::string_view::npos;) {
-    const size_t end = std::min(text.find_first_of(separators, at), text.size());
-    parts.emplace_back(text.substr(at, end - at));
-    at = end;
-  }
-  return parts;
-}
-
 // "disks" is "disk" too.
 bool is_listed(std::string_view list, const std::string& word) {
-  return std::ranges::any_of(parts_of(list, " "), [&word](const std::string& listed) {
+  return std::ranges::any_of(split_text(list, " "), [&word](const std::string& listed) {
     return word == listed || word == listed + "s";
   });
 }
 
 bool is_filler(const std::string& word) {
   return word.find_first_not_of("0123456789") == std::string::npos ||
-         std::ranges::count(parts_of(filler_words, " "), word) != 0;
+         std::ranges::count(split_text(filler_words, " "), word) != 0;
 }
 
 bool has_every_word(const AdminTask& task, const Words& words) {
@@ -63,8 +54,8 @@ bool has_every_word(const AdminTask& task, const Words& words) {
 // The number of words of the longest command of another product with which `words` begin.
 size_t foreign_length(const AdminTask& task, const Words& words) {
   size_t longest = 0;
-  for (const std::string& command : parts_of(task.elsewhere, ",")) {
-    Words foreign = parts_of(command, " -");
+  for (const std::string& command : split_text(task.elsewhere, ",")) {
+    Words foreign = split_text(command, " -");
     // "osd out" is Ceph's even without that name, but "device" is a plain word.
     if (foreign.front() == "ceph" && words.front() != "ceph" && foreign.size() > 2)
       foreign.erase(foreign.begin());
@@ -102,10 +93,9 @@ std::vector<AdminTask> tasks_where(Fits fits) {
 std::span<const AdminTask> all_tasks() { return admin_tasks; }
 
 std::vector<AdminTask> find_tasks(const std::vector<std::string>& given) {
-  std::string line = fmt::format("{}", fmt::join(given, " "));
+  const std::string line = fmt::format("{}", fmt::join(given, " "));
   if (auto of_finding = tasks_of_finding(line); !of_finding.empty()) return of_finding;
-  for (char& c : line) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  Words words = parts_of(line, " -_");
+  Words words = split_text(lower_case(line), " -_");
   if (words.empty()) return {};
   size_t longest = 0;
   for (const AdminTask& task : admin_tasks)
@@ -119,7 +109,7 @@ std::vector<AdminTask> find_tasks(const std::vector<std::string>& given) {
 
 std::vector<AdminTask> tasks_for_verb(const std::string& program, const std::string& verb) {
   const std::string subject = program.substr(program.find('-') + 1);
-  const Words words = parts_of(verb, "-_");
+  const Words words = split_text(verb, "-_");
   return tasks_where([&](const AdminTask& task) {
     const auto is_action = [&task](const std::string& word) {
       return is_listed(task.actions, word);

@@ -6,6 +6,8 @@
 #include <optional>
 #include <vector>
 
+#include "platform/base/text.h"
+
 namespace sp::plan {
 namespace {
 
@@ -87,13 +89,6 @@ std::string_view trimmed(std::string_view text) {
     }
   }
   return text;
-}
-
-std::string lower_case(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return lower;
 }
 
 bool is_unit_of_bytes(std::string_view word) { return bytes_in(word).has_value(); }

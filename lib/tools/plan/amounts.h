@@ -19,6 +19,5 @@ bool is_unit_of_bytes(std::string_view word);
 Result<uint64_t> parse_speed(std::string_view text);
 
 std::string_view trimmed(std::string_view text);  // also of no-break spaces
-std::string lower_case(std::string_view text);    // of ASCII letters
 
 }  // namespace sp::plan

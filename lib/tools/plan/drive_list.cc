@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "platform/base/limits.h"
+#include "platform/base/text.h"
 #include "platform/base/units.h"
 #include "tools/plan/amounts.h"
 

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "platform/base/limits.h"
+#include "platform/base/text.h"
 #include "platform/base/units.h"
 #include "storage/disk/large_drives.h"
 #include "tools/plan/amounts.h"

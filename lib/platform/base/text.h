@@ -1,0 +1,14 @@
+// Small operations on text that many modules need. Pure, and independent of the locale.
+#pragma once
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace sp {
+
+std::string lower_case(std::string_view text);  // of ASCII letters
+
+// The parts between the characters of `separators`. No part is empty.
+std::vector<std::string> split_text(std::string_view text, std::string_view separators);
+
+}  // namespace sp
