@@ -26,7 +26,6 @@
 #include "tools/https/certificate_keeper_linux.h"
 #include "tools/stats/live_load_linux.h"
 #include "tools/usage/tenant_reports_linux.h"
-#include "tools/vcctl/files.h"
 
 using namespace sp;
 
@@ -166,7 +165,7 @@ Result<std::shared_ptr<void>> unlock(cli::Daemon& daemon, const cli::ClusterOpti
                                      const std::string& path) {
   SP_TRY(const cli::Config config, cluster.load());
   SP_TRY(const cli::NodeConfig node, management_node(cluster, config));
-  SP_TRY(const std::string text, vcctl::read_file(path));
+  SP_TRY(const std::string text, cli::read_piped_text(path));
   std::vector<std::string> names;
   for (const cli::Line& line : cli::filled_lines(text)) names.push_back(line.text);
   if (const Status active = cli::check_active_mgmt(cluster);

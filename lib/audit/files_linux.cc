@@ -7,6 +7,7 @@
 
 #include <algorithm>
 
+#include "platform/base/text.h"
 #include "platform/base/units.h"
 
 namespace sp::audit {
@@ -37,8 +38,7 @@ Result<std::map<std::string, ChainFiles>> list_chains(const std::string& directo
 }
 
 std::string_view bare_line(std::string_view line) {
-  constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
-  if (line.starts_with(byte_order_mark)) line.remove_prefix(byte_order_mark.size());
+  line = without_byte_order_mark(line);
   if (line.ends_with('\n')) line.remove_suffix(1);
   if (line.ends_with('\r')) line.remove_suffix(1);
   return line;

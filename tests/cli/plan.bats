@@ -63,6 +63,13 @@ nodeMemoryLeast nodeMemoryMost nodeJournalBytes roomLoss"
   assert_equal "$(sp-plan hardware --file "$BATS_TEST_TMPDIR/list.txt" --format=tsv)" "$expected"
 }
 
+@test "a file in a code page of Windows is refused with its place and the cure" {
+  printf 'node,size\nk\xf6ln,4TB\n' >"$BATS_TEST_TMPDIR/list.csv"
+  run sp-plan hardware --file "$BATS_TEST_TMPDIR/list.csv"
+  assert_failure 2
+  assert_output --regexp 'list.csv: line 2 .* column 2 .*save the file as UTF-8'
+}
+
 @test "a doubtful file is refused with its name, line and value" {
   printf 'node,size\na,4TB\nb,4T\n' >"$BATS_TEST_TMPDIR/list.csv"
   run sp-plan hardware --file "$BATS_TEST_TMPDIR/list.csv"

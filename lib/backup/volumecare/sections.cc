@@ -168,11 +168,7 @@ std::vector<Section> parse_sections(std::string_view text, Faults& faults) {
                               format_size(sectioned_bytes_max)));
     return {};
   }
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
-    faults.add(0, "it is in UTF-16: save it as UTF-8");
-    return {};
-  }
-  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
+  text = without_byte_order_mark(text);  // a text that was stored through the API may have one
   SectionParser parser(faults);
   while (!text.empty()) parser.read(take_line(text));
   return parser.take();

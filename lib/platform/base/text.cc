@@ -21,4 +21,9 @@ std::vector<std::string> split_text(std::string_view text, std::string_view sepa
   return parts;
 }
 
+std::string_view without_byte_order_mark(std::string_view text) {
+  constexpr std::string_view mark = "\ufeff";
+  return text.substr(text.starts_with(mark) ? mark.size() : 0);
+}
+
 }  // namespace sp

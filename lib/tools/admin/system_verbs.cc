@@ -3,10 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <charconv>
 #include <cstdio>
-#include <cstring>
 
 #include "api/calls/system.h"
 #include "cluster/map/global_id.h"
@@ -25,18 +23,13 @@ constexpr char member_columns[] =
 
 // `what`: "a card", for errors.
 Result<api::Value> read_document(const std::string& path, const char* what) {
-  const bool is_input = path == "-";
-  std::FILE* const file = is_input ? stdin : std::fopen(path.c_str(), "re");
-  if (file == nullptr)
-    return Error(Code::invalid, fmt::format("cannot open {}: {}", path, std::strerror(errno)));
-  std::string bytes(limits::api_json_bytes_max, '\0');
-  bytes.resize(std::fread(bytes.data(), 1, bytes.size(), file));
-  if (!is_input) std::fclose(file);
-  auto json = api::parse_json(text_of(bytes));
+  const auto text = read_piped_text(path, limits::api_json_bytes_max);
+  if (!text.ok()) return Error(Code::invalid, text.error().message());
+  auto json = api::parse_json(*text);
   if (json.ok() && json->object() != nullptr) return json;
   return Error(Code::invalid,
-               fmt::format("{} {} {}", is_input ? "standard input" : path,
-                           bytes.empty() ? "is empty. Give" : "does not hold", what));
+               fmt::format("{} {} {}", path == "-" ? "standard input" : path,
+                           text->empty() ? "is empty. Give" : "does not hold", what));
 }
 
 int tell_change(const Remote& remote, const Result<api::Value>& data, const char* would,

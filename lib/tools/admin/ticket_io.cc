@@ -15,10 +15,7 @@ namespace {
 constexpr size_t ticket_bytes_max = size_t{64} << 10;
 
 Result<std::string> read_ticket_text(const std::string& file) {
-  if (file != "-") return read_text(file, Secrecy::secret);
-  std::string bytes(ticket_bytes_max, '\0');
-  bytes.resize(std::fread(bytes.data(), 1, bytes.size(), stdin));
-  return text_of(bytes);
+  return file == "-" ? read_piped_text(file, ticket_bytes_max) : read_text(file, Secrecy::secret);
 }
 
 }  // namespace

@@ -8,8 +8,8 @@
 #include "backup/volumecare/times.h"
 #include "tools/backup/session.h"
 #include "tools/cli/nearest_word.h"
+#include "tools/cli/text_file.h"
 #include "tools/vcctl/cluster.h"
-#include "tools/vcctl/files.h"
 
 namespace sp::backup {
 
@@ -73,7 +73,7 @@ Status replace_store(Session& session, const std::string& store, const std::stri
 }
 
 Status set_store(cli::Remote& remote, const Values& v) {
-  SP_TRY(const std::string text, vcctl::read_file(v.file));
+  SP_TRY(const std::string text, cli::read_piped_text(v.file));
   SP_TRY(const care::StoreConfig store, care::parse_store(v.store, text, v.file));
   Session session(remote, v);
   SP_CHECK(session.start(Session::Needs::cluster));

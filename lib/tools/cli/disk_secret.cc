@@ -46,8 +46,9 @@ Result<std::string> run_key_program(const std::vector<std::string>& words,
   if (got < 0) return os::system_error(words.front(), errno);
   if (static_cast<size_t>(got) == text.size())
     return Error(Code::invalid, words.front() + " has printed too much");
-  text.resize(static_cast<size_t>(got));
-  return text;
+  auto printed = text_of(std::string_view(text.data(), static_cast<size_t>(got)));
+  if (printed.ok()) return printed;
+  return Error(Code::invalid, words.front() + " has printed bytes that are not text");
 }
 
 Result<std::string> decrypt_credential(const std::string& credential) {
@@ -99,7 +100,7 @@ Result<std::string> read_disk_secret_text(const Config& config, const NodeConfig
 Result<std::vector<crypto::KeyPair>> parse_disk_secrets(std::string_view text) {
   std::vector<crypto::KeyPair> secrets;
   size_t number = 0;
-  for (const std::string& line : key_lines(text_of(text))) {
+  for (const std::string& line : key_lines(text)) {
     ++number;
     if (line.empty()) continue;
     crypto::Key seed{};

@@ -39,7 +39,7 @@ class KeyFiles final : public wire::KeyStore {
   Result<std::vector<crypto::Key>> load_seeds() const override {
     const std::string path = directory_ + "/node.key";
     std::vector<crypto::Key> seeds;
-    const auto text = read_text(path, Secrecy::secret);
+    const auto text = read_bytes(path, Secrecy::secret);
     if (!text.ok()) return text.error().code() == Code::not_found ? Result(seeds) : text.error();
     std::istringstream in(*text);
     std::string format, owner, word;
@@ -55,7 +55,7 @@ class KeyFiles final : public wire::KeyStore {
 
   Result<wire::TrustList> load_trust() const override {
     const std::string path = directory_ + "/trust";
-    const auto text = read_text(path, Secrecy::open);
+    const auto text = read_bytes(path, Secrecy::open);
     if (!text.ok())
       return text.error().code() == Code::not_found ? Result(wire::TrustList()) : text.error();
     auto list = wire::TrustList::parse(*text);

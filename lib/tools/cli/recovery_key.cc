@@ -34,7 +34,7 @@ Result<std::string> read_key_input(int fd, bool one_line) {
     const ssize_t got = ::read(fd, chunk.data(), chunk.size());
     if (got < 0) return os::system_error("cannot read it", errno);
     text.append(chunk.data(), static_cast<size_t>(got));
-    if (got == 0 || one_line) return text;
+    if (got == 0 || one_line) return text_of(text);
   }
   return Error(Code::invalid, "it is too large for a file of keys");
 }
@@ -91,7 +91,7 @@ std::vector<std::string> key_lines(std::string_view text) {
 Result<std::vector<crypto::KeyPair>> parse_recovery_keys(std::string_view text) {
   std::vector<crypto::KeyPair> keys;
   size_t number = 0;
-  for (const std::string& line : key_lines(text_of(text))) {
+  for (const std::string& line : key_lines(text)) {
     ++number;
     if (line.empty()) continue;
     if (!line.starts_with(recovery_prefix))

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <iconv.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -9,98 +10,104 @@
 #include <cerrno>
 #include <cstring>
 
+#include "platform/base/text.h"
+#include "platform/base/units.h"
 #include "platform/io/grant_linux.h"
+#include "platform/os/os_linux.h"
 
 namespace sp::cli {
 
 namespace {
 
-constexpr size_t file_bytes_max = 1u << 20;
 constexpr std::string_view blanks = " \t\v\f\r\n";
 
-void append_utf8(std::string& out, uint32_t c) {
-  const auto put = [&out](uint32_t byte) { out += static_cast<char>(byte); };
-  if (c < 0x80) return put(c);
-  if (c < 0x800) {
-    put(0xc0 | c >> 6);
-  } else if (c < 0x10000) {
-    put(0xe0 | c >> 12);
-    put(0x80 | (c >> 6 & 0x3f));
-  } else {
-    put(0xf0 | c >> 18);
-    put(0x80 | (c >> 12 & 0x3f));
-    put(0x80 | (c >> 6 & 0x3f));
-  }
-  put(0x80 | (c & 0x3f));
+Error cannot_open(const std::string& path) {
+  const Code code = errno == ENOENT   ? Code::not_found
+                    : errno == EACCES ? Code::not_authorised
+                                      : Code::failed;
+  return {code, fmt::format("cannot open {}: {}", path, std::strerror(errno))};
 }
 
-// RFC 2781. Halves of a pair that stand alone, and half a unit at the end, become U+FFFD.
-std::string from_utf16(std::string_view bytes, bool big_endian) {
-  const auto unit = [&](size_t at) -> uint32_t {
-    const auto first = static_cast<uint8_t>(bytes[at]),
-               second = static_cast<uint8_t>(bytes[at + 1]);
-    return big_endian ? first << 8 | second : second << 8 | first;
-  };
-  std::string out;
-  for (size_t at = 0; at < bytes.size(); at += 2) {
-    uint32_t c = at + 1 < bytes.size() ? unit(at) : 0xfffd;
-    if (c >= 0xd800 && c < 0xe000) {
-      const uint32_t low = c < 0xdc00 && at + 3 < bytes.size() ? unit(at + 2) : 0;
-      const bool pair = low >= 0xdc00 && low < 0xe000;
-      c = pair ? 0x10000 + ((c - 0xd800) << 10) + (low - 0xdc00) : 0xfffd;
-      at += pair ? 2 : 0;
-    }
-    append_utf8(out, c);
-  }
-  return out;
+// `path` is for messages.
+Result<std::string> read_to_end(int fd, const std::string& path, size_t bytes_max) {
+  std::string bytes;
+  char chunk[4096];
+  ssize_t got = 0;
+  while (bytes.size() <= bytes_max && (got = read(fd, chunk, sizeof chunk)) > 0)
+    bytes.append(chunk, static_cast<size_t>(got));
+  if (got < 0)
+    return Error(errno == EISDIR ? Code::invalid : Code::io,
+                 fmt::format("cannot read {}: {}", path, std::strerror(errno)));
+  if (bytes.size() > bytes_max)
+    return Error(Code::invalid, fmt::format("{} is larger than {}", path, format_size(bytes_max)));
+  return bytes;
+}
+
+Result<std::string> read_regular_file(int fd, const std::string& path, Secrecy secrecy) {
+  struct stat status {};
+  if (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode))
+    return Error(Code::invalid, fmt::format("{} is not a regular file", path));
+  if (secrecy == Secrecy::secret && (status.st_mode & S_IRWXO) != 0)
+    return Error(
+        Code::refused,
+        fmt::format("{} is a secret that others may read or write (mode {:04o}): run chmod o= {}",
+                    path, status.st_mode & 07777, path));
+  return read_to_end(fd, path, text_file_bytes_max);
+}
+
+Result<std::string> text_of_file(const Result<std::string>& bytes, const std::string& path) {
+  if (!bytes.ok()) return bytes;
+  auto text = text_of(*bytes);
+  if (text.ok()) return text;
+  return std::move(text).error().with(path);
 }
 
 }  // namespace
 
-std::string text_of(std::string_view bytes) {
-  if (bytes.starts_with("\xef\xbb\xbf")) return std::string(bytes.substr(3));
-  if (bytes.starts_with("\xff\xfe")) return from_utf16(bytes.substr(2), false);
-  if (bytes.starts_with("\xfe\xff")) return from_utf16(bytes.substr(2), true);
-  return std::string(bytes);
+Result<std::string> text_of(std::string_view bytes) {
+  const char* const encoding =
+      bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff") ? "UTF-16" : "UTF-8";
+  iconv_t converter = iconv_open("UTF-8", encoding);
+  if (reinterpret_cast<intptr_t>(converter) == -1)
+    return Error(Code::failed,
+                 fmt::format("iconv cannot read {}: {}", encoding, std::strerror(errno)));
+  std::string converted(2 * bytes.size(), '\0');  // two bytes of UTF-16 become at most three
+  char* from = const_cast<char*>(bytes.data());   // iconv(3) only reads it
+  char* to = converted.data();
+  size_t unread = bytes.size(), unused = converted.size();
+  iconv(converter, &from, &unread, &to, &unused);
+  iconv_close(converter);
+  converted.resize(converted.size() - unused);
+
+  const std::string_view text = without_byte_order_mark(converted);
+  const std::string_view good = text.substr(0, text.find('\0'));
+  if (unread == 0 && good.size() == text.size()) return std::string(text);
+  return Error(Code::invalid,
+               fmt::format("line {} has a byte at column {} that is not text in {}: save the file "
+                           "as UTF-8",
+                           std::count(good.begin(), good.end(), '\n') + 1,
+                           good.size() - (good.rfind('\n') + 1) + 1, encoding));
+}
+
+Result<std::string> read_bytes(const std::string& path, Secrecy secrecy) {
+  const os::Fd file(io::open_granted(path, O_RDONLY | O_CLOEXEC));
+  if (file) return read_regular_file(file.number(), path, secrecy);
+  return cannot_open(path);
 }
 
 Result<std::string> read_text(const std::string& path, Secrecy secrecy) {
-  const int fd = io::open_granted(path, O_RDONLY | O_CLOEXEC);
-  if (fd < 0) {
-    const Code code = errno == ENOENT   ? Code::not_found
-                      : errno == EACCES ? Code::not_authorised
-                                        : Code::failed;
-    return Error(code, fmt::format("cannot open {}: {}", path, std::strerror(errno)));
-  }
-  Result<std::string> text = read_open_text(fd, path, secrecy);
-  close(fd);
-  return text;
+  return text_of_file(read_bytes(path, secrecy), path);
 }
 
 Result<std::string> read_open_text(int fd, const std::string& path, Secrecy secrecy) {
-  struct stat status {};
-  std::string text;
-  Result<std::string> result = std::string();
-  if (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode)) {
-    result = Error(Code::invalid, fmt::format("{} is not a regular file", path));
-  } else if (secrecy == Secrecy::secret && (status.st_mode & S_IRWXO) != 0) {
-    result = Error(
-        Code::refused,
-        fmt::format("{} is a secret that others may read or write (mode {:04o}): run chmod o= {}",
-                    path, status.st_mode & 07777, path));
-  } else {
-    char chunk[4096];
-    ssize_t got = 0;
-    while (text.size() <= file_bytes_max && (got = read(fd, chunk, sizeof chunk)) > 0)
-      text.append(chunk, static_cast<size_t>(got));
-    if (got < 0)
-      result = Error(Code::io, fmt::format("cannot read {}: {}", path, std::strerror(errno)));
-    else if (text.size() > file_bytes_max)
-      result = Error(Code::invalid, fmt::format("{} is larger than 1 MiB", path));
-    else
-      result = text_of(text);
-  }
-  return result;
+  return text_of_file(read_regular_file(fd, path, secrecy), path);
+}
+
+Result<std::string> read_piped_text(const std::string& path, size_t bytes_max) {
+  const std::string name = path == "-" ? "standard input" : path;
+  const os::Fd file(path == "-" ? dup(STDIN_FILENO) : open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (file) return text_of_file(read_to_end(file.number(), name, bytes_max), name);
+  return cannot_open(name);
 }
 
 Line first_line(std::string_view text) {

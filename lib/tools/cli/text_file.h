@@ -12,11 +12,22 @@ namespace sp::cli {
 
 enum class Secrecy : uint8_t { open, secret };
 
+constexpr size_t text_file_bytes_max = 1u << 20;
+
+// The one place where bytes become text. They are UTF-8, unless their byte order mark says UTF-16.
+// Nothing is guessed or replaced: Code::invalid names the place of the first byte that is no text,
+// such as a zero, and quotes nothing.
+Result<std::string> text_of(std::string_view bytes);
+
 // The whole of a small file, in UTF-8. One with a secret must not be open to others.
 Result<std::string> read_text(const std::string& path, Secrecy secrecy);
 // The same for a file that the caller has opened, and closes. `path` is for messages.
 Result<std::string> read_open_text(int fd, const std::string& path, Secrecy secrecy);
-std::string text_of(std::string_view bytes);  // the same for what was read
+// The same for a file that may be a pipe. "-" is standard input.
+Result<std::string> read_piped_text(const std::string& path,
+                                    size_t bytes_max = text_file_bytes_max);
+// As read_text(), for a file that may be binary, or that only programs write.
+Result<std::string> read_bytes(const std::string& path, Secrecy secrecy);
 
 // The first line with something in it, without blanks around it, and its number; 0: there is none.
 struct Line {

@@ -85,7 +85,7 @@ Result<Settings> load_settings(const std::string& host, std::vector<std::string>
 }
 
 Status write_conf(const std::string& path, const std::string& text, bool overwrite) {
-  const auto before = cli::read_text(path, cli::Secrecy::open);
+  const auto before = cli::read_bytes(path, cli::Secrecy::open);
   if (!before.ok() && before.error().code() != Code::not_found) return before.error();
   if (before.ok() && !before->starts_with(made_mark) && !overwrite)
     return Error(Code::refused,

@@ -4,9 +4,9 @@
 #include <algorithm>
 
 #include "backup/volumecare/times.h"
+#include "tools/cli/text_file.h"
 #include "tools/dr/other_members.h"
 #include "tools/dr/verbs.h"
-#include "tools/vcctl/files.h"
 
 namespace sp::dr {
 
@@ -132,7 +132,7 @@ Status show(vcctl::Cluster& cluster, const Values& v) {
 }
 
 Status set(vcctl::Cluster& cluster, const Values& v) {
-  SP_TRY(const std::string text, vcctl::read_file(v.file));
+  SP_TRY(const std::string text, cli::read_piped_text(v.file));
   return set_plan(cluster, v, text);
 }
 

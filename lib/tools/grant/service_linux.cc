@@ -139,9 +139,7 @@ class Service {
     const cli::SecretSource source = cli::secret_source(settings->config, node);
     if (source.kind == cli::SecretSource::Kind::program)
       SP_CHECK(check_secret_program(source.path));
-    SP_TRY(const std::string text,
-           cli::read_disk_secret_text(settings->config, node, read_by_walk));
-    return cli::text_of(text);
+    return cli::read_disk_secret_text(settings->config, node, read_by_walk);
   }
 
   // As open(2).

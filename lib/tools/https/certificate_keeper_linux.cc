@@ -15,6 +15,14 @@ namespace {
 constexpr std::chrono::seconds files_interval{1}, states_interval{5};
 constexpr std::chrono::seconds warn_before_expiry = std::chrono::days(30);
 
+// Of the two formats, only PEM is text.
+Result<std::string> read_pem_or_der(const std::string& path, cli::Secrecy secrecy) {
+  SP_TRY(const std::string bytes, cli::read_bytes(path, secrecy));
+  auto pem = cli::text_of(bytes);
+  if (pem.ok()) return pem;
+  return bytes;
+}
+
 }  // namespace
 
 CertificateKeeper::CertificateKeeper(const cli::Config& config, NodeId node,
@@ -30,8 +38,8 @@ CertificateKeeper::CertificateKeeper(const cli::Config& config, NodeId node,
 }
 
 Status CertificateKeeper::load() {
-  SP_TRY(const std::string chain, cli::read_text(config_.cert_file, cli::Secrecy::open));
-  SP_TRY(const std::string key, cli::read_text(config_.cert_key_file, cli::Secrecy::secret));
+  SP_TRY(const std::string chain, read_pem_or_der(config_.cert_file, cli::Secrecy::open));
+  SP_TRY(const std::string key, read_pem_or_der(config_.cert_key_file, cli::Secrecy::secret));
   if (!loaded_.empty() && chain + key == loaded_) return {};
   const std::time_t now = std::time(nullptr);
   auto identity = api::parse_identity(chain, key, now);

@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iostream>
 
 #include "api/calls/buckets.h"
 #include "backup/sites/home.h"
@@ -51,14 +50,6 @@ Status check_is_no_store(cli::Remote& remote, const std::string& name, Code code
   return Error(code, fmt::format("{0} is a store, not a site: see 'sp-backup status {0}'", name));
 }
 
-Result<std::string> read_input(const std::string& file) {
-  if (file != "-") return cli::read_text(file, cli::Secrecy::open);
-  std::string bytes(care::sectioned_bytes_max + 1, '\0');
-  std::cin.read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
-  bytes.resize(static_cast<size_t>(std::cin.gcount()));
-  return cli::text_of(bytes);
-}
-
 Status store_site(cli::Remote& remote, const Values& v, const Bucket& read,
                   const std::string& text) {
   remote.dry_run = v.dry_run;
@@ -78,7 +69,7 @@ Status store_site(cli::Remote& remote, const Values& v, const Bucket& read,
 }
 
 Status set_site(cli::Remote& remote, const Values& v) {
-  SP_TRY(const std::string text, read_input(v.file));
+  SP_TRY(const std::string text, cli::read_piped_text(v.file));
   SP_TRY(const api::Site parsed, api::parse_site(v.site, text, v.file));
   SP_TRY(const cli::Config config, remote.config());
   SP_TRY(const Bucket bucket, read_bucket(remote, api::sites_bucket));

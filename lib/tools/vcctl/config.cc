@@ -7,6 +7,7 @@
 #include "backup/volumecare/forecast.h"
 #include "backup/volumecare/sections.h"
 #include "tools/cli/nearest_word.h"
+#include "tools/cli/text_file.h"
 #include "tools/vcctl/files.h"
 #include "tools/vcctl/guarded_hooks.h"
 #include "tools/vcctl/verbs.h"
@@ -179,7 +180,7 @@ Status store_config(Cluster& cluster, const Values& v, const Bucket& stored,
 Status edit_config(Cluster& cluster, const Values& v, const Bucket& stored) {
   const auto before = stored_text(stored);
   SP_TRY(const std::string path, edited_file(before.ok() ? *before : first_text));
-  SP_TRY(const std::string text, read_file(path));
+  SP_TRY(const std::string text, cli::read_piped_text(path));
   const Status status = store_config(cluster, v, stored, text, path);
   if (!status.ok())
     return Error(status.error().code(),
@@ -209,7 +210,7 @@ Status check_config_words(const Values& v) {
 Status config(Cluster& cluster, const Values& v) {
   std::string text;
   if (!v.file.empty()) {  // its faults are told without a cluster
-    SP_TRY(text, read_file(v.file));
+    SP_TRY(text, cli::read_piped_text(v.file));
     SP_CHECK(care::parse_config(text, v.file));
   }
   SP_TRY(const Bucket stored, cluster.read(care::config_bucket));

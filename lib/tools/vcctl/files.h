@@ -1,13 +1,10 @@
-// Sectioned files as people hand them in: by name, through a pipe, or out of their editor.
+// Sectioned files that people change in their editor.
 #pragma once
 #include <string>
 
 #include "platform/base/result.h"
 
 namespace sp::vcctl {
-
-// In UTF-8, whatever an editor saved. "-" is standard input.
-Result<std::string> read_file(const std::string& path);
 
 // A new file in $TMPDIR with this text, after $VISUAL, $EDITOR or vi has had it: its path. The
 // caller removes it.

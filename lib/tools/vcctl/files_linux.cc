@@ -1,4 +1,3 @@
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -7,9 +6,7 @@
 #include <cstring>
 #include <fstream>
 
-#include "backup/volumecare/sections.h"
 #include "platform/os/program_linux.h"
-#include "tools/cli/text_file.h"
 #include "tools/vcctl/files.h"
 
 namespace sp::vcctl {
@@ -27,27 +24,6 @@ bool run_editor(const std::string& editor, const std::string& path) {
 }
 
 }  // namespace
-
-Result<std::string> read_file(const std::string& path) {
-  const int fd = path == "-" ? dup(STDIN_FILENO) : open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0)
-    return Error(errno == ENOENT ? Code::not_found : Code::failed,
-                 fmt::format("cannot open {}: {}", path, std::strerror(errno)));
-  constexpr size_t bytes_max = 2 * care::sectioned_bytes_max + 2;  // in UTF-16
-  std::string bytes;
-  char chunk[4096];
-  ssize_t got = 0;
-  while (bytes.size() <= bytes_max && (got = read(fd, chunk, sizeof chunk)) > 0)
-    bytes.append(chunk, static_cast<size_t>(got));
-  const int number = errno;
-  close(fd);
-  if (got < 0)
-    return Error(Code::invalid, fmt::format("cannot read {}: {}", path, std::strerror(number)));
-  if (bytes.size() > bytes_max)
-    return Error(Code::invalid,
-                 fmt::format("{} is larger than {} KiB", path, care::sectioned_bytes_max >> 10));
-  return cli::text_of(bytes);
-}
 
 Result<std::string> edited_file(const std::string& text) {
   std::string path = setting("TMPDIR", "/tmp") + "/sp-" + std::string(6, 'X') + ".conf";

@@ -72,7 +72,6 @@ TEST_CASE("all faults of a policy file are told at once, each with its line") {
 
 TEST_CASE("what is no policy file is refused by name") {
   CHECK(faults_of("").find("no section") != std::string::npos);
-  CHECK(faults_of("\xff\xfe[").find("UTF-16") != std::string::npos);
   CHECK(faults_of(std::string("[format]\nversion\0= 1", 20)).find("control") != std::string::npos);
   CHECK(faults_of(std::string(600'000, '\n')).find("at most 512 KiB") != std::string::npos);
 }
