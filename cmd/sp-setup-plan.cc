@@ -2,7 +2,7 @@
 //   sp-setup-plan new NAME ID FACTS OUTPUT | add FACTS OUTPUT | order | back NUMBER | level
 //   sp-setup-plan token FILE | users | managers | node-of DISK... | replace FACTS OUTPUT DISK... |
 //                 remove-disks OUTPUT DISK... | rejoin FACTS OUTPUT | retire OUTPUT NAME... |
-//                 servers OUTPUT NODE COUNT | active | listed
+//                 servers OUTPUT NODE COUNT | active | listed | lines FILE
 //   sp-setup-plan prove PART [FOLDER]
 // Exit codes: sp(7).
 #include <fmt/format.h>
@@ -25,7 +25,7 @@ using namespace sp;
 namespace {
 
 struct Values {
-  std::string name, id, facts, output, maintenance, computer, token_file, count;
+  std::string name, id, facts, output, maintenance, computer, token_file, text_file, count;
   std::vector<std::string> groups, words;
   bool are_dead = false;
   std::optional<uint64_t> since_s;
@@ -203,6 +203,12 @@ Status print_token(cli::Remote&, const Values& v) {
   return {};
 }
 
+Status print_lines(cli::Remote&, const Values& v) {
+  SP_TRY(const std::string text, cli::read_piped_text(v.text_file));
+  for (const cli::Line& line : cli::filled_lines(text)) fmt::print("{}\n", line.text);
+  return {};
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -266,5 +272,7 @@ int main(int argc, char** argv) {
       .optional_argument("FOLDER", v.facts, "Folder with the results so far.");
   verb("token", "Print the secret token in a token file.", print_token)
       .argument("FILE", v.token_file, "The token file.");
+  verb("lines", "Print the lines of a text file in UTF-8, without blanks around them.", print_lines)
+      .argument("FILE", v.text_file, "The file, or '-' for standard input.");
   return options.execute(argc, argv);
 }

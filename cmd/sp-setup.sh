@@ -89,9 +89,11 @@ words=() given=() groups=() skipped=() fault_set_from=() room_from=()
 while [ $# -gt 0 ]; do
   word=$1 value=''
   shift
-  # A list of servers may come from a file of Windows, with its byte order mark and line ends.
-  [ "$word" != $'\r' ] || continue
-  word=${word//$'\r'/} word=${word#$'\xef\xbb\xbf'}
+  # A list of servers may be pasted from a file, with what its editor has added.
+  if [[ $word == *[![:ascii:]]* || $word == *$'\r'* ]]; then
+    word=$(sp-setup-plan lines - <<<"$word") || exit
+    [ -n "$word" ] || continue
+  fi
   case ${word%%=*} in
     --fault-set | --group | --recovery-key | --report | --room | --skip | --timeout | --witness)
       if [[ $word == *=* ]]; then value=${word#*=} word=${word%%=*}; elif [[ ${1:---} != --* ]]; then value=${1%$'\r'}; shift; fi

@@ -103,9 +103,9 @@ read_password() {
     fail 8 "cannot look for $password_file: let all users enter its directory, with chmod 755"
   [ -e "$password_file" ] || return 0
   [ -r "$password_file" ] || fail 8 "cannot read $password_file: run it as root"
-  password=$(head -c 4096 <"$password_file" | tr '\0' ' ' | LC_ALL=C sed -E $'1s/^\xef\xbb\xbf//; s/^[[:space:]]+|[[:space:]]+$//g; /^$/d')
+  password=$(sp-setup-plan lines "$password_file") || exit
   [[ $password =~ ^[A-Za-z0-9._+/=-]{8,64}$ ]] ||
-    fail 2 "$password_file must hold one line of 8 to 64 letters, digits or ._+/=- in UTF-8"
+    fail 2 "$password_file must hold one line of 8 to 64 letters, digits or ._+/=-"
 }
 # Asks the series or an alarm service. The password stays out of the command line.
 get_part() { get --config <([ -z "$password" ] || echo "user = \"sp:$password\"") "$@"; }
@@ -318,12 +318,11 @@ check_delivery() {
 }
 
 # Sets secret_text, without what editors add.
-read_secret_file() { # file, most bytes
+read_secret_file() { # file, most characters
   [ -f "$1" ] && [ -r "$1" ] || fail 3 "cannot read the file $1"
-  case $(od -An -N2 -tx1 <"$1") in
-    ' ff fe' | ' fe ff') fail 2 "$1 is UTF-16: save it as UTF-8" ;;
-  esac
-  secret_text=$(head -c "$2" <"$1" | tr '\0' ' ' | LC_ALL=C sed -E $'1s/^\xef\xbb\xbf//; s/^[[:space:]]+|[[:space:]]+$//g; /^$/d')
+  secret_text=$(sp-setup-plan lines -- "$1") || exit
+  [ "${#secret_text}" -le "$2" ] ||
+    fail 2 "$1 has more than $2 characters: check that it is the right file"
 }
 
 # The shipped file with each @WORD@ replaced. What is put in is not looked at again.

@@ -80,6 +80,15 @@ token_forms() { # token: writes it into the files form.*
   iconv -f UTF-8 -t UTF-16BE form.marked >form.big
 }
 
+@test "scripts get the lines of a file in each form, also if they are words of the command line" {
+  token_forms ' two words '
+  for form in form.{marked,little,big}; do assert_equal "$(sp-setup-plan lines "$form")" 'two words'; done
+  assert_equal "$(printf '\n a\r\rb' | sp-setup-plan lines -)" $'a\nb'
+  run "$SP_SOURCE/cmd/sp-setup.sh" --add $'\r' $'\xef\xbb\xbf--restart\r'
+  assert_failure 2
+  assert_output --partial 'two jobs'
+}
+
 @test "a report loses the first token in each form of its file" {
   printf 'without a line end' >key
   for secret in first-secret "it's-a-secret" '#Passw0rd'; do

@@ -59,9 +59,17 @@ watch() { "$SP_SOURCE/cmd/sp-watch.sh" "$@"; }
   assert_equal "$(cat watch/slack-url)" http://127.0.0.1:1/hook/T0
   assert_equal "$(stat -c %a watch)" 750
   echo http://127.0.0.1:1/other | iconv -t UTF-16 >wide
-  run watch configure --slack-url-file wide
+  watch configure --slack-url-file wide
+  assert_equal "$(cat watch/slack-url)" http://127.0.0.1:1/other
+  watch configure --slack-url-file url
+  printf 'http://127.0.0.1:1/k\xf6ln\n' >latin
+  run watch configure --slack-url-file latin
   assert_failure 2
-  assert_output --partial UTF-16
+  assert_output --regexp 'latin: line 1 .*save the file as UTF-8'
+  printf 'http://127.0.0.1:1/%05000d\n' 0 >long
+  run watch configure --slack-url-file long
+  assert_failure 2
+  assert_output --partial 'more than 4096 characters'
   printf 'http://127.0.0.1:1/a\nhttp://127.0.0.1:1/b\n' >two
   run watch configure --slack-url-file two
   assert_failure 2

@@ -35,9 +35,9 @@ computer_items=(
 # their journal.
 run_without_secrets() { # folder of sp.toml, command
   set -o pipefail
-  lines_of() { # files, also in UTF-16 or with a byte order mark
-    LC_ALL=C sed -sE '1s/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)//; s/\x00//g; s/\r/\n/g; $G' "$@" \
-      2>/dev/null
+  # This decodes nothing, because a file that is no text must not let its secret through.
+  lines_of() { # files
+    LC_ALL=C sed -sE 's/\x00//g; 1s/^[^[:print:]]+//; s/\r/\n/g; $G' "$@" 2>/dev/null
   }
   # All that could be a secret, also in a file that sp refuses, and with any installed release.
   known_secrets() {
