@@ -98,6 +98,19 @@ load helper
   assert_output --partial "voting must be true or false"
 }
 
+@test "--show-config has every key of sp.toml, and a default in a comment is the real one" {
+  make_config
+  printf '[node.1.server.1]\ndisks = []\n' >>"$SP_CONFIG"
+  shown=$(sp-status --show-config)
+  keys=$(grep -oP '(section\.(text|boolean|port|size|address|find)\(|read_poll_time\(section, table, )"\K[a-z_]+' \
+    "$SP_SOURCE/lib/tools/cli/config_parse.cc")
+  [ "$(wc -l <<<"$keys")" -gt 40 ]
+  for key in $keys; do grep -qE "^(# )?$key (=|is not set:) " <<<"$shown" || fail "$key is not shown"; done
+  grep -x '# packing = true' <<<"$shown"
+  sed -E 's/^# ([a-z_]+ = )/\1/' <<<"$shown" >"$BATS_TEST_TMPDIR/all.toml"
+  assert_equal "$(sp-status --config "$BATS_TEST_TMPDIR/all.toml" --show-config)" "$shown"
+}
+
 @test "--show-config prints what can be read back" {
   make_config
   sp-status --show-config >"$BATS_TEST_TMPDIR/shown.toml"

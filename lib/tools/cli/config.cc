@@ -43,32 +43,66 @@ std::string show_room_wait(io::Duration wait) {
   return fmt::format("{}us", std::chrono::duration_cast<std::chrono::microseconds>(wait).count());
 }
 
+std::string toml_list(const std::vector<std::string>& texts) {
+  std::string out;
+  for (const std::string& text : texts) out += (out.empty() ? "" : ", ") + toml_string(text);
+  return "[" + out + "]";
+}
+
+// The default is a comment, because an older release refuses a key that it does not know.
+std::string show_usual(std::string_view key, std::string_view value, bool is_default) {
+  return fmt::format("{}{} = {}\n", is_default ? "# " : "", key, value);
+}
+
+// For a default that no value expresses.
+std::string show_unset(std::string_view key, std::string_view effect) {
+  return fmt::format("# {} is not set: {}\n", key, effect);
+}
+
+std::string show_text(std::string_view key, std::string_view text, std::string_view without_it) {
+  return text.empty() ? show_unset(key, without_it)
+                      : fmt::format("{} = {}\n", key, toml_string(text));
+}
+
+std::string show_poll_time(std::string_view key, std::chrono::microseconds time) {
+  return time == io::spin_automatic ? show_unset(key, "the service chooses")
+                                    : fmt::format("{} = \"{}us\"\n", key, time.count());
+}
+
 // The keys that nodes and hosts have in common.
 std::string show_client(const NodeConfig& node) {
-  std::string out = fmt::format("state_dir = {}\nblock_dir = {}\n", toml_string(node.state_dir),
-                                toml_string(node.block_dir));
-  const NodeConfig usual;
-  out += fmt::format("block_devices = {}\n", node.block_devices);
-  if (!node.block_way.empty()) out += fmt::format("block_way = {}\n", toml_string(node.block_way));
-  for (size_t i = 0; i < node.journals.size(); ++i)
-    out += (i == 0 ? "journals = [" : ", ") + toml_string(node.journals[i]);
-  if (!node.journals.empty()) out += "]\n";
-  if (node.block_poll != io::spin_automatic)
-    out += fmt::format("block_poll = \"{}us\"\n", node.block_poll.count());
+  std::string out =
+      fmt::format("state_dir = {}\nblock_dir = {}\nblock_devices = {}\n",
+                  toml_string(node.state_dir), toml_string(node.block_dir), node.block_devices);
+  out += show_usual("block_way", toml_string(node.block_way.empty() ? "auto" : node.block_way),
+                    node.block_way.empty());
+  out += show_usual("journals", toml_list(node.journals), node.journals.empty());
+  out += show_poll_time("block_poll", node.block_poll);
   out += fmt::format("vhost_dir = {}\n", toml_string(node.vhost_dir));
-  if (!node.vhost_group.empty())
-    out += fmt::format("vhost_group = {}\n", toml_string(node.vhost_group));
-  if (node.block_threads != 0) out += fmt::format("block_threads = {}\n", node.block_threads);
-  if (!node.block_cpus.empty())
-    out += fmt::format("block_cpus = \"{}\"\n", fmt::join(node.block_cpus, ","));
+  out += show_text("vhost_group", node.vhost_group, "no vhost-user sockets");
+  out += node.block_threads == 0 ? show_unset("block_threads", "sp-block chooses")
+                                 : fmt::format("block_threads = {}\n", node.block_threads);
+  out += show_text("block_cpus", fmt::format("{}", fmt::join(node.block_cpus, ",")), "any CPU");
   const DirectWrites direct = node.shortcuts.direct_writes;
   out += direct == DirectWrites::automatic
              ? "direct_writes = \"auto\"\n"
              : fmt::format("direct_writes = {}\n", direct == DirectWrites::on);
   out += fmt::format("local_reads = {}\n", node.shortcuts.local_reads);
-  if (node.reactor != usual.reactor)
-    out += fmt::format("reactor = \"{}\"\n", io::reactor_name(node.reactor));
+  out += show_usual("reactor", toml_string(io::reactor_name(node.reactor)),
+                    node.reactor == io::ReactorKind::automatic);
   return out + fmt::format("wait_for_room = \"{}\"\n", show_room_wait(node.wait_for_room));
+}
+
+std::string show_server(const ServerConfig& server) {
+  std::string out =
+      fmt::format("port = {}\ntable_memory = \"{}\"\nscrub_period = \"{}\"\n", server.port,
+                  server.table_memory, show_room_wait(server.scrub_period));
+  out += server.cpu ? fmt::format("cpu = {}\n", *server.cpu) : show_unset("cpu", "any CPU");
+  out += show_poll_time("spin", server.spin);
+  out += show_usual("packing", server.packing ? "true" : "false", server.packing);
+  out += show_usual("sums_memory", fmt::format("\"{}\"", server.sums_memory),
+                    server.sums_memory == ServerConfig().sums_memory);
+  return out + fmt::format("disks = {}\n", toml_list(server.disks));
 }
 
 Result<NodeConfig> known_node(const Config& config, uint64_t id, std::string_view said_by) {
@@ -112,17 +146,15 @@ std::string show_config(const Config& config) {
       "keep_deleted = \"{}ms\"\n",
       toml_string(config.cluster_name), config.cluster_id, toml_string(config.key_file),
       config.api_port, config.keep_deleted.count());
-  if (!config.token_file.empty())
-    out += fmt::format("token_file = {}\n", toml_string(config.token_file));
-  if (config.careful_by_default)
-    out +=
-        fmt::format("default_rules = \"{}\"\n", *config.careful_by_default ? "careful" : "driver");
-  if (config.tls_port != 0) out += fmt::format("tls_port = {}\n", config.tls_port);
-  if (!config.cert_file.empty())
-    out += fmt::format("cert_file = {}\ncert_key_file = {}\n", toml_string(config.cert_file),
-                       toml_string(config.cert_key_file));
-  if (!config.floating_address.empty())
-    out += fmt::format("floating_address = {}\n", toml_string(config.floating_address));
+  out += show_text("token_file", config.token_file, "no token");
+  const char* const rules = config.careful_by_default == true ? "careful" : "driver";
+  out += show_text("default_rules", config.careful_by_default.has_value() ? rules : "",
+                   "careful in a cluster that is older than the driver rules, or else driver");
+  out += config.tls_port == 0 ? show_unset("tls_port", "no further port")
+                              : fmt::format("tls_port = {}\n", config.tls_port);
+  out += show_text("cert_file", config.cert_file, "only the certificates of the nodes");
+  out += show_text("cert_key_file", config.cert_key_file, "only the certificates of the nodes");
+  out += show_text("floating_address", config.floating_address, "no such address");
   out += fmt::format(
       "web = {}\n\n[monitoring]\nstat_port = {}\nsecond_series = {}\nminute_series = {}\n",
       config.web, config.stat_port, toml_string(config.second_series.text()),
@@ -134,29 +166,15 @@ std::string show_config(const Config& config) {
                        id, toml_string(node.name), toml_string(node.address), node.beacon_port,
                        node.api_port);
     out += fmt::format("stat_port = {}\n", node.stat_port);
-    if (!node.other_addresses.empty())
-      out += fmt::format("other_addresses = [\"{}\"]\n", fmt::join(node.other_addresses, "\", \""));
-    if (!node.fault_set.empty())
-      out += fmt::format("fault_set = {}\n", toml_string(node.fault_set));
-    if (!node.room.empty()) out += fmt::format("room = {}\n", toml_string(node.room));
+    out += show_usual("other_addresses", toml_list(node.other_addresses),
+                      node.other_addresses.empty());
+    out += show_text("fault_set", node.fault_set, "the node is a fault set by itself");
+    out += show_text("room", node.room, "in neither of two rooms");
     out += fmt::format("voting = {}\nmgmt = {}\n", node.voting, node.mgmt) + show_client(node);
-    if (!node.disk_secret.empty())
-      out += fmt::format("disk_secret = {}\n", toml_string(node.disk_secret));
-    for (const auto& [instance, server] : node.servers) {
-      out += fmt::format(
-          "\n[node.{}.server.{}]\nport = {}\ntable_memory = \"{}\"\nscrub_period = \"{}\"\n", id,
-          instance, server.port, server.table_memory, show_room_wait(server.scrub_period));
-      if (server.cpu) out += fmt::format("cpu = {}\n", *server.cpu);
-      if (server.spin != io::spin_automatic)
-        out += fmt::format("spin = \"{}us\"\n", server.spin.count());
-      if (!server.packing) out += "packing = false\n";
-      if (server.sums_memory != ServerConfig().sums_memory)
-        out += fmt::format("sums_memory = \"{}\"\n", server.sums_memory);
-      out += "disks = [";
-      for (size_t i = 0; i < server.disks.size(); ++i)
-        out += (i == 0 ? "" : ", ") + toml_string(server.disks[i]);
-      out += "]\n";
-    }
+    out += show_text("disk_secret", node.disk_secret,
+                     fmt::format("the file disk-secret.{} beside sp.toml", id));
+    for (const auto& [instance, server] : node.servers)
+      out += fmt::format("\n[node.{}.server.{}]\n", id, instance) + show_server(server);
   }
   return out;
 }
