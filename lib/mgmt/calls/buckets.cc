@@ -76,6 +76,8 @@ Reply bucket_set(Context& context, BucketSet request, Fields& faults) {
     else
       set.set.emplace(key, *text), bytes += key.size() + text->size() + 16;
   }
+  if (request.bucket == settings_bucket)
+    for (const auto& [key, value] : set.set) SP_CHECK(check_setting(key, value));
   // One change is one entry of the log.
   if (bytes + 1024 > limits::raft_command_bytes_max)
     faults.fault(fmt::format("set: {} bytes in one request, at most {}", bytes,

@@ -1,8 +1,41 @@
 #include "mgmt/planning/settings.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+
 #include "api/request.h"
+#include "platform/base/text.h"
 
 namespace sp::mgmt {
+
+namespace {
+
+struct ClusterSetting {
+  std::string_view key, values;  // with blanks between; none: the name of a template
+};
+constexpr ClusterSetting cluster_settings[] = {{"default-rules", "careful driver"},
+                                               {"default-template", ""},
+                                               {"safeguards", "refuse warn"},
+                                               {"spread-exports", "on off"}};
+
+}  // namespace
+
+Status check_setting(const std::string& key, const std::string& value) {
+  if (value.empty()) return {};
+  std::vector<std::string_view> keys;
+  for (const ClusterSetting& setting : cluster_settings) {
+    keys.push_back(setting.key);
+    if (setting.key != key) continue;
+    const std::vector<std::string> values = split_text(setting.values, " ");
+    if (values.empty() || std::ranges::count(values, value) != 0) return {};
+    return Error(Code::invalid, fmt::format("the setting {} is {}, not '{}'", key,
+                                            fmt::join(values, " or "), value.substr(0, 64)));
+  }
+  return Error(Code::invalid,
+               fmt::format("'{}' is not a setting of {} (there are: {})", key.substr(0, 64),
+                           settings_bucket, fmt::join(keys, ", ")));
+}
 
 const Pairs& pairs_of(const map::Map& map, const std::string& bucket) {
   static const Pairs none;

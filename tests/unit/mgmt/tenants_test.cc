@@ -6,6 +6,21 @@
 
 namespace sp::mgmt::test {
 
+TEST_CASE("a misspelt setting is refused, and one that is stored already can be removed") {
+  TokenBench bench;
+  const auto set = [&](const std::string& pair) {
+    return bench.outcome(bench.first, "POST KV/Set/sp-settings", "{'set':{" + pair + "}}");
+  };
+  CHECK(set("'safeguards':'wrn'") == "invalidParam");
+  CHECK(bench.said == "the setting safeguards is refuse or warn, not 'wrn'");
+  CHECK(set("'safeguards':'warn','safegaurds':'warn'") == "invalidParam");
+  CHECK(bench.said.find("safeguards, spread-exports") != std::string::npos);
+  CHECK(bench.outcome(bench.first, "GET KV/Get/sp-settings/safeguards") != "ok");
+  for (const char* pair : {"'safeguards':'refuse'", "'spread-exports':'off'", "'safegaurds':''",
+                           "'default-template':'t'", "'default-rules':'driver'"})
+    CHECK_MESSAGE(set(pair) == "ok", pair);
+}
+
 TEST_CASE("no way of growing passes a quota") {
   TokenBench bench;
   const std::string acme =
