@@ -33,6 +33,16 @@ struct ArgumentName : CLI::Option {
   }
 };
 
+// The verbs come before the options, most of which all commands have.
+class VerbsFirst : public CLI::Formatter {
+ public:
+  std::string make_positionals(const CLI::App* app) const override {
+    return Formatter::make_positionals(app) +
+           Formatter::make_subcommands(app, CLI::AppFormatMode::Normal);
+  }
+  std::string make_subcommands(const CLI::App*, CLI::AppFormatMode) const override { return ""; }
+};
+
 template <class Value>
 CLI::Option* add_named(CLI::App& app, const std::string& names, Value& into,
                        const std::string& help) {
@@ -120,6 +130,7 @@ Options::Options(std::string program, const std::string& summary)
       "--version", [name = tree_->program] { return version_text(name); },
       "Print the version and exit.");
   tree_->app.fallthrough();
+  tree_->app.formatter(std::make_shared<VerbsFirst>());
   tree_->app.get_formatter()->column_width(34);
   tree_->levels.emplace_back().app = &tree_->app;
   level_ = &tree_->levels.front();

@@ -36,6 +36,13 @@ struct Line {
 
 }  // namespace
 
+TEST_CASE("the help lists each verb once, before the options") {
+  const std::string help = Line().options.help();
+  CHECK(help.find("Creates.") < help.find("\n\nOptions:"));
+  CHECK(help.find("Creates.") == help.rfind("Creates."));
+  CHECK(help.find("\n\nOptions:") != std::string::npos);
+}
+
 TEST_CASE("a line with a verb is read, options of the program on either side of it") {
   Line line;
   CHECK_FALSE(line.parse({"--timeout", "2m", "create", "vol", "-s", "10G", "--tag", "a=1",
