@@ -48,6 +48,11 @@ for line in "sp-attach nope" "sp-attach nope --socket $dir/socket" "sp-snap crea
   grep -q "^${line%% *}: volume 'nope' does not exist" err.log || fail "$line: $(<err.log)"
 done
 
+wait_for "sp-disk show 101 | grep -E '^(fillPercent|FULL) +[0-9]+ %'"
+at_terminal "stty cols 40; sp-disk list"
+grep -q 'more columns' terminal.log || fail "a list of disks was not narrowed"
+grep -qE '^ *101 .* MiB +[0-9]+ %' terminal.log || fail "a narrow list of disks lacks SIZE and FULL: $(<terminal.log)"
+
 head -c 8M /dev/urandom >image
 bytes='[0-9.]+ [KM]?i?B of 8(\.0+)? MiB, [0-9]+ %'
 shows "$bytes" "sp-volume import db image --template demo"

@@ -80,6 +80,8 @@ void put_disk(Json& json, const map::Map& map, const map::Disk& disk,
     json.put("device", disk.device);
   }
   states.put_state(json, disk.id);
+  json.put_number("capacity", disk.capacity_bytes);
+  if (up && used != usage.end()) json.put_number("fillPercent", filling_of(used->second).percent);
   if (described) json.key("objects").begin_object().end_object();
   json.end_object();
 }

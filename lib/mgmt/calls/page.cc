@@ -42,12 +42,8 @@ void put_layout_disk(Json& json, const map::Disk& disk, const DiskStates& states
   json.put("description", disk.description).put_number("capacity", disk.capacity_bytes);
   states.put_state(json, disk.id);
   if (report != nullptr) {
-    const auto percent = [](uint64_t used, uint64_t all) {
-      return all == 0 ? 0 : used * 100 / all;
-    };
     json.put_number("used", report->blocks_used * limits::block_bytes);
-    json.put_number("percent", std::max(percent(report->blocks_used, report->blocks_total),
-                                        percent(report->objects_used, report->objects_total)));
+    json.put_number("percent", filling_of(*report).percent);
   }
 }
 

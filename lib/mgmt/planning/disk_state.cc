@@ -21,6 +21,15 @@ const char* disk_state_name(const map::DiskCare& care, const map::Disk& disk, bo
 
 }  // namespace
 
+Filling filling_of(const member::DiskReport& report) {
+  const auto percent = [](uint64_t used, uint64_t total) {
+    return total == 0 ? 0 : used * 100 / total;
+  };
+  const uint64_t blocks = percent(report.blocks_used, report.blocks_total);
+  const uint64_t objects = percent(report.objects_used, report.objects_total);
+  return {std::max(blocks, objects), objects > blocks};
+}
+
 DiskStates::DiskStates(const map::Map& map, const std::vector<member::ServiceReport>& reports,
                        int64_t now_ms)
     : map_(map), drives_(map, reports), now_ms_(now_ms) {

@@ -12,6 +12,13 @@
 
 namespace sp::mgmt {
 
+// How full a disk is, by its blocks or by its objects, whichever is more.
+struct Filling {
+  uint64_t percent = 0;
+  bool of_objects = false;  // a little in each of very many pieces of 4 MiB
+};
+Filling filling_of(const member::DiskReport& report);
+
 class DiskStates {
  public:
   DiskStates(const map::Map& map, const std::vector<member::ServiceReport>& reports,

@@ -7,6 +7,7 @@
 #include "cluster/map/rooms.h"
 #include "cluster/map/suspension.h"
 #include "mgmt/planning/cures.h"
+#include "mgmt/planning/disk_state.h"
 #include "mgmt/planning/down_reasons.h"
 #include "mgmt/planning/object_room.h"
 #include "mgmt/planning/planned_warnings.h"
@@ -18,20 +19,6 @@
 namespace sp::mgmt {
 
 namespace {
-
-struct Filling {
-  uint64_t percent = 0;
-  bool of_objects = false;  // a little in each of very many pieces of 4 MiB
-};
-
-Filling filling_of(const member::DiskReport& report) {
-  const auto percent = [](uint64_t used, uint64_t total) {
-    return total == 0 ? 0 : used * 100 / total;
-  };
-  const uint64_t blocks = percent(report.blocks_used, report.blocks_total);
-  const uint64_t objects = percent(report.objects_used, report.objects_total);
-  return {std::max(blocks, objects), objects > blocks};
-}
 
 // One that could never be opened has no trial that could be repeated.
 void find_retired(const map::Map& map, DiskId id, const std::string& why, Findings& findings) {

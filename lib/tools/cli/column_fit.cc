@@ -13,9 +13,9 @@ constexpr std::string_view blank_cells[] = {"", "-", "0", "0 B", "unknown"};
 constexpr std::string_view detail_titles[] = {"BLOCKS",  "OBJECTS", "OUT",   "RUNS",
                                               "PACKING", "WAY",     "MODEL", "ID",
                                               "CREATED", "SINCE",   "UUID",  "UP"};
-constexpr std::string_view needed_titles[] = {"STATE",     "STATUS",     "REASON", "PROBLEM",
-                                              "WAITS_FOR", "LAST_ERROR", "RISK",   "STEP",
-                                              "NOTE",      "HOLDS",      "USED BY"};
+constexpr std::string_view needed_titles[] = {
+    "STATE", "STATUS", "REASON", "PROBLEM", "WAITS_FOR", "LAST_ERROR", "RISK",
+    "STEP",  "NOTE",   "HOLDS",  "USED BY", "SIZE",      "FULL"};
 
 Worth worth_of(const ColumnLook& column, size_t index) {
   if (index < 2) return Worth::needed;

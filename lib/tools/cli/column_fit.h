@@ -12,8 +12,8 @@ struct ColumnLook {
   void add(const std::string& cell, size_t cell_width);
 };
 
-// No cell is cut. The first two columns and those that tell a state or a cause always stay, so the
-// result can still be too wide.
+// No cell is cut. The first two columns and those that tell a state, a size or a cause always stay,
+// so the result can still be too wide.
 std::vector<bool> columns_that_fit(const std::vector<ColumnLook>& columns, size_t line_width);
 
 }  // namespace sp::cli

@@ -83,7 +83,8 @@ inline constexpr char disks[] =
     "model MODEL, serial SERIAL, description DESCRIPTION, state STATE, timesOut OUT number, "
     "ioErrors ERRORS number, stateReason REASON, way=drive.way WAY, "
     "wearPercent=drive.wearPercent WEAR percent, celsius=drive.celsius TEMP number, "
-    "runsPerMib RUNS number, packing PACKING boolean, journal JOURNAL";
+    "runsPerMib RUNS number, packing PACKING boolean, journal JOURNAL, "
+    "capacity SIZE size, fillPercent FULL percent";
 inline constexpr char scrubs[] =
     "id DISK number, scrubbedBytes VERIFIED size, objectsOnDiskSize OF size, "
     "scrubbingBW PER_SECOND size, scrubbingFinishAfter SECONDS_LEFT number, "

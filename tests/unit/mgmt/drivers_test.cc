@@ -113,6 +113,23 @@ TEST_CASE("a fraction of a limit is kept") {
   CHECK(bench.shown("beta")["iops"].integer_or_zero() == 2);
 }
 
+TEST_CASE("a disk has its size, and is as full as its blocks or its objects, if that is known") {
+  DriverBench bench;
+  const auto disk = [&] { return Value(bench.data("GET", "DisksList")["100"]); };
+  bench.member.report_list = {};
+  CHECK(disk()["capacity"].integer_or_zero() == int64_t{1} << 40);
+  CHECK(disk()["fillPercent"].is_null());
+  member::DiskReport report{.disk = 100};
+  report.blocks_total = report.objects_total = 200;
+  report.blocks_used = 85;
+  for (const int objects : {10, 150}) {
+    report.objects_used = objects;
+    bench.member.report_list = {
+        {.service = {ServiceKind::server, 1, 1}, .report = {.disks = {report}}}};
+    CHECK(disk()["fillPercent"].integer_or_zero() == (objects == 10 ? 42 : 75));
+  }
+}
+
 TEST_CASE("members that drivers read are there") {
   DriverBench bench;
   bench.member.report_list = {{.service = {ServiceKind::server, 1, 1},

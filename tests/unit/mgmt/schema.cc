@@ -40,7 +40,7 @@ constexpr std::string_view kinds[] = {
     "DiskState;state='up'|'down'|'failed'|'testing'|'retired';stateReason=str;timesOut=int;"
     "ioErrors=int;blocksRepaired=int;blocksLost=int;latencyUs=int;runsPerMib=int;"
     "journal=str;journalBytes=int;journalUsedBytes=int;"
-    "packing=bool;drive=Drive",
+    "packing=bool;drive=Drive;capacity=int;fillPercent?=int",
     "Drive;way='kernel'|'direct'|'memory'|'model'|'unknown';serial=str;"
     "health='ok'|'unknown'|'hot'|'worn'|'failing';wearPercent=null|int;celsius=null|int",
     "DownDiskSummary;+DiskState;description=description;generationLeft=int;id=0..4095;model=str;"
