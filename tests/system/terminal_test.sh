@@ -48,7 +48,8 @@ for line in "sp-attach nope" "sp-attach nope --socket $dir/socket" "sp-snap crea
   grep -q "^${line%% *}: volume 'nope' does not exist" err.log || fail "$line: $(<err.log)"
 done
 
-wait_for "sp-disk show 101 | grep -E '^(fillPercent|FULL) +[0-9]+ %'"
+wait_for "sp-disk show 101 | grep -E '^FULL +[0-9]+ %'"
+sp-disk show 101 | grep -E '^UP +yes' >/dev/null || fail "sp-disk show lacks the headings of the list"
 at_terminal "stty cols 40; sp-disk list"
 grep -q 'more columns' terminal.log || fail "a list of disks was not narrowed"
 grep -qE '^ *101 .* MiB +[0-9]+ %' terminal.log || fail "a narrow list of disks lacks SIZE and FULL: $(<terminal.log)"

@@ -394,8 +394,8 @@ int Remote::print(const api::Value& data, const char* columns_text, bool upright
     Table table({{"field", "FIELD"}, {"value", "VALUE"}});
     for (const auto& field : fields)
       table.add(
-          {field.key, cell_text(cell_of(field.of(*objects.front()), field.kind, output.format),
-                                output.exact)});
+          {field.title, cell_text(cell_of(field.of(*objects.front()), field.kind, output.format),
+                                  output.exact)});
     OutputOptions plain = output;
     plain.no_header = true;
     table.print(plain);
