@@ -48,6 +48,11 @@ for line in "sp-attach nope" "sp-attach nope --socket $dir/socket" "sp-snap crea
   grep -q "^${line%% *}: volume 'nope' does not exist" err.log || fail "$line: $(<err.log)"
 done
 
+refused 2 'sp-disk: --after must be' sp-disk healing --after 400d
+refused 3 "sp-template: --place-all: placement group 'nope'" sp-template create other --place-all nope
+refused 2 'sp-template: --min-copies must be' sp-template create other --place-all demo --copies 2 --min-copies 3
+refused 2 "refuse or warn, not 'wrn'" sp-kv set sp-settings safeguards wrn
+
 wait_for "sp-disk show 101 | grep -E '^FULL +[0-9]+ %'"
 sp-disk show 101 | grep -E '^UP +yes' >/dev/null || fail "sp-disk show lacks the headings of the list"
 at_terminal "stty cols 40; sp-disk list"

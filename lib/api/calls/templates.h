@@ -13,8 +13,7 @@ struct ErasureSettings {
   void fields(Schema& v) {
     v("scheme", scheme, as::optional | as::choice("2+2 4+2 8+2 none"));
     v("afterMs", after_ms, as::range(0, INT64_MAX));
-    v.check(after_ms.value_or(0) <= after_ms_max,
-            "the age at which data are coded (afterMs) is ten years at the most");
+    v.check(after_ms.value_or(0) <= after_ms_max, "afterMs must be ten years at the most");
     v("rate", rate, as::range(0, INT64_MAX));
     v.check(rate.value_or(0) == 0 || (rate >= rate_min && rate <= rate_max),
             "rate is in bytes a second: " + format_size(rate_min) + " to " + format_size(rate_max) +

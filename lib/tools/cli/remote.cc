@@ -15,6 +15,7 @@
 #include "platform/base/units.h"
 #include "tools/cli/api_access.h"
 #include "tools/cli/exit_code.h"
+#include "tools/cli/option_names.h"
 #include "tools/cli/progress.h"
 
 namespace sp::cli {
@@ -356,7 +357,8 @@ Result<api::Value> Remote::send(const AnyCall& call) {
   if (answer.error().reason() == Reason::no_such_call && call.is_post && !mode.empty())
     return Error(answer.error())
         .with("--dry-run and --exist-ok need a management service of this version");
-  return without_element_number(answer.error());
+  const Error error = without_element_number(answer.error());
+  return Error(error.code(), with_option_names(error.message())).because(error.reason());
 }
 
 Result<api::Value> Remote::get(const std::string& call, const std::vector<std::string>& members,
