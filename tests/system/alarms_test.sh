@@ -108,7 +108,7 @@ told 'WARNING a&b: node 9 ({{ 6 }} <!channel> <b>ü Bcc: x@example.org) is down'
 
 # --- a new drive ----------------------------------------------------------------------------------------
 ! has_mail "RESOLVED demo: disk 201 on node 2 has failed permanently: replace it" || fail "resolved, and the disk is dead"
-! has_mail "WARNING demo: disk 201 on node 2 has failed permanently: replace it" || [[ $(sp-check disk 201) != *'is tested'* ]] ||
+! has_mail "WARNING demo: disk 201 on node 2 has failed permanently: replace it" || [[ $(sp-check disk 201) != *'server tests it'* ]] ||
   fail "a new drive is asked for while the old one is tested"
 cluster stop 2 --only serve
 pull_drive

@@ -30,7 +30,10 @@ std::string with_safe_advice(const Map& map, DiskId disk, std::string failure) {
     is_needed |= (has_disk(set.base) || has_disk(set.target)) && is_down(map, set);
   for (const auto& [id, band] : map.bands)
     is_needed |= has_disk(band.columns) && columns_serving(map, band) < data_columns(band);
-  if (!is_needed) return failure;
+  if (!is_needed)
+    return failure.replace(advice, advice_to_format.size(),
+                           ". Format it while the other copies are online (see sp-status), and the "
+                           "cluster fills it from them: ");
   return failure.substr(0, advice) +
          ". Do not format it: no disk that is up has all of its data. 'sp-disk-read' saves what is "
          "intact";

@@ -58,7 +58,8 @@ void find_down(const map::Map& map, const Reports& reports, DiskId id, int64_t n
   else if (care != map.disk_care.end() && care->second.trial == map::Trial::out)
     findings
         .warn(FindingCode::disk_tested,
-              fmt::format("disk {} on node {} is out and is tested: {}", id, node, reason.text))
+              fmt::format("disk {} on node {} is out of use while its server tests it: {}", id,
+                          node, reason.text))
         .advise(". After a repair, ", cures::retest(id), " tests it at once")
         .of_disk(id);
   else if (reason.cause == DownCause::retired)

@@ -158,7 +158,7 @@ void DiskGuard::watch_in_use(LocalDisk& disk) {
   if (const io::Duration silent = silent_for(disk); silent >= limits_of(disk).silence)
     take_out(disk, "it has answered nothing for " + text(silent));
   else if (watch.unread >= unread_max)
-    take_out(disk, "it fails reads wherever it is asked");
+    take_out(disk, "it fails reads at several places in a row");
   else if (watch.judge.is_slow())
     take_out(disk, slow_text(disk), true);
   else if (watch.judge.is_over_limits())

@@ -70,7 +70,8 @@ TEST_CASE("a disk that is out is being tested, not retired") {
   care.disk = disk;
   care.trial = map::Trial::out;
   CHECK_EQ(text_of(bench, "DISK-TESTED"),
-           "disk 201 on node 2 is out and is tested: it answers nothing. After a repair, "
+           "disk 201 on node 2 is out of use while its server tests it: it answers nothing. After "
+           "a repair, "
            "'sp-disk retest 201' tests it at once\n");
   CHECK_EQ(text_of(bench, "DISK-RETIRED"), "");
   // The alarm that asks for a new drive goes by this.

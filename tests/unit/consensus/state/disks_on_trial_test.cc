@@ -185,7 +185,9 @@ TEST_CASE("nobody is advised to format a disk while its data is on no disk that 
   World world = healing_world();
   const std::string failure = "damaged" + std::string(advice_to_format) + "sp-disk-init";
   world.done(NodeDown{1});
-  CHECK_EQ(with_safe_advice(world.map(), id, failure), failure);
+  CHECK_EQ(with_safe_advice(world.map(), id, failure),
+           "damaged. Format it while the other copies are online (see sp-status), and the cluster "
+           "fills it from them: sp-disk-init");
   for (const NodeId node : {2, 3, 4}) world.done(NodeDown{node});
   CHECK(with_safe_advice(world.map(), id, failure).starts_with("damaged. Do not format it"));
 }
