@@ -34,7 +34,7 @@ tests_of() { # file
     lib/*/*) tests_of_module "${1#lib/}" ;;
     cmd/*) echo cli_consistency cli_usage system_basics ;;
     man/* | completions/*) echo cli_consistency cli_generated ;;
-    docs/guide.md) echo system_guide ;;
+    README.md | docs/guide.md) echo system_guide ;;
     packaging/monitoring/* | tests/alarms/*) echo system_alarm_rules ;;
     packaging/*) echo cli_install cli_deb ;;
     examples/*) echo system_examples ;;

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# guide_test.sh: runs every code block of docs/guide.md against a local cluster, in order, and checks the effects. It needs no root.
+# guide_test.sh: runs the commands of README.md, and then every code block of docs/guide.md against a local cluster, in order, and checks the effects. It needs no root.
 #   GUIDE=FILE  another copy of the page
 # `localize` replaces paths, addresses, sizes and timeouts. These commands have stand-ins, and all others are real:
 #   apt-get    checks its options, and that the package is the file of sp, or one that sp-watch asks for
@@ -24,6 +24,9 @@ declare -A node_of=([beta]=2 [gamma]=3 [delta]=4 [127.0.0.2]=2 [127.0.0.3]=3 [12
 leave() { [ -z "$attach_pid" ] || kill -9 "$attach_pid"; }
 mkdir "$dir"/{blocks,backup,drives,home{1,2,3,4}}
 cd "$dir/home1"
+
+. "$root/tests/system/readme_steps.sh"
+run_readme
 
 # --- the page ----------------------------------------------------------------------------------------
 # Block N goes into blocks/N, and its section into line N of `sections`. Code in another form is an error.
