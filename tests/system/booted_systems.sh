@@ -15,7 +15,7 @@ groups=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/sp-install-$$
 . "$root/tests/system/network.sh"
 : "${net:?}"
 hosts=([1]=alpha beta gamma delta epsilon zeta eta theta) machines=() drives=()
-monitoring_packages=(victoria-metrics prometheus-alertmanager)
+monitoring_packages=(victoria-metrics prometheus-alertmanager python3-aiosmtpd)
 
 wait_for() { wait_seconds "$1" 120 0.2; }
 init_of() { pgrep -P "${machines[$1]}" -x systemd; }

@@ -53,6 +53,10 @@ run_block() { # the section of the next block
 trap 'echo "$name: in or after block $blocks_run, this failed: $BASH_COMMAND" >&2' ERR
 printed() { grep -qE "$1" "$dir/block.log" || fail "block $blocks_run did not print '$1'"; }
 
+# Each line whose command has a stand-in here runs on real computers in another test.
+run_elsewhere=$(grep -ohP "\\\$\\(guide \\K('[^']+'|[a-z-]+)" "$root"/tests/system/*.sh | tr -d "'" | while read -r words; do guide "$words"; done)
+! guide_jobs | grep -vxF "$run_elsewhere" || fail "no test runs these lines of the guide: see guide in helpers.sh"
+
 # --- stand-ins ---------------------------------------------------------------------------------------
 apt-get() {
   local word

@@ -9,6 +9,16 @@ fail() {
 
 step() { echo "== $* ($SECONDS s)"; }
 
+# The lines of docs/guide.md that need real computers. guide_test.sh has stand-ins for their
+# commands, and checks that another test runs each line by `guide`.
+# shellcheck disable=SC2154 # each script sets root
+guide_jobs() {
+  sed -nE ':more; /\\$/ { N; s/ *\\\n */ /; b more }; /^(sp-setup|sp-watch|systemd-run) /p' "${guide:-$root/docs/guide.md}"
+}
+guide() { # pattern of the words after the command
+  grep -m 1 -E "^[a-z-]+ $1" <<<"$(guide_jobs)" || fail "the guide has no line with '$1'"
+}
+
 same() { # found, expected, [what]
   [ "$1" = "$2" ] || fail "${3:-line ${BASH_LINENO[0]}}: '$1', not '$2'"
 }

@@ -117,7 +117,7 @@ step "sp-setup goes on where something is missing, and formats no disk twice"
 on 3 'apt-get install -y ./sp_*.deb >/dev/null'
 uuid() { on 3 'sp-disk-scan --format=tsv --no-header /dev/nvme1n1 2>/dev/null; true' | cut -f4; }
 before=$(uuid)
-on 1 'sp-setup berlin 10.0.0.{1,2,3},/dev/nvme1n1'
+on 1 "$(guide 'berlin [0-9]')"
 on 3 'systemctl stop sp-serve@1'
 if [ -z "$before" ] || [ "$(uuid)" != "$before" ]; then fail "the disk is another one"; fi
 data_are_there

@@ -58,7 +58,10 @@ test_monitoring() {
   step "its monitoring runs in the sandboxes, with a password"
   local unit port
   on 2 "apt-get install -y --no-install-recommends ${monitoring_packages[*]}" >"$dir/said" 2>&1 || fail "$(cat "$dir/said")"
-  on 2 'sp-watch enable --password && sp-watch status >/dev/null'
+  on 2 'grep -qsw localhost /etc/hosts || echo 127.0.0.1 localhost >>/etc/hosts'
+  on 2 'systemd-run python3 -m aiosmtpd --nosetuid --listen 127.0.0.1:25 --class aiosmtpd.handlers.Mailbox /run/mail'
+  wait_for "on 2 '[ -d /run/mail/new ]'"
+  on 2 "$(guide enable) && sp-watch status >/dev/null && grep -rq ops@example.org /run/mail/new"
   for port in 9782 9783 9784 9785; do
     [ "$(on 2 "curl -s -o /dev/null -w '%{http_code}' 127.0.0.1:$port/")" = 401 ] || fail "port $port needs no password"
   done

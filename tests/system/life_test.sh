@@ -68,7 +68,7 @@ test_lost_node() {
 
 test_upgrade() {
   step "the upgrade"
-  with_kills "$(command_of PROCEDURE 2)"
+  with_kills "$(guide --upgrade)"
   [ "$(version_on 2), $(version_on 3)" = '9+2 9+2, 9+2' ] || fail "the packages are $(version_on 2), $(version_on 3)"
   for node in 1 2 3; do must "$node" "! grep 'libsp.*(deleted)' $(services_of "$node" | sed -E 's,[0-9]+,/proc/&/maps,g')"; done
   refused 0 'nothing to do' "$(command_of PROCEDURE 2)"
@@ -86,7 +86,7 @@ test_hardening() {
   refused 4 'Restart the cloud drivers on beta' 'sp-setup --harden --yes'
   refused 4 'token first, from 10.0.0.3' 'sp-setup --harden --yes'
   must 3 'systemctl stop script && SP_TOKEN_FILE=first sp-volume list'
-  with_kills 'sp-setup --harden --yes'
+  with_kills "$(guide --harden)"
   must 1 'sp-security check && ! sp-status | grep NOT-HARDENED'
   must 2 'storpool volume list | grep web1 && [ ! -e /etc/sp/key ] && [ ! -e /etc/sp/token.second ]'
   must 3 'SP_TOKEN_FILE=first sp-volume list; [ $? -eq 8 ]'

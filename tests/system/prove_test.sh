@@ -12,7 +12,7 @@ wait_for "mountpoint -q $dir/slow"
 
 prove() { # computer, exit code
   local code=0
-  on "$1" 'rm -f proof.txt; sp-setup --prove proof.txt' >"$dir/said" 2>&1 </dev/null || code=$?
+  on "$1" "rm -f proof.txt; $(guide --prove)" >"$dir/said" 2>&1 </dev/null || code=$?
   cat "$dir/said"
   same "$code" "$2"
   ! grep -E '10\.99|alpha|beta|gamma|delta|lab|/dev/' "$dir/$1/run/proof.txt" || fail "the report has a name"

@@ -13,7 +13,6 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 network_nodes+=(5 6 7) drive_size=256M spare=10
 hypervisor=7
 
-guide() { grep -m 1 -E "^sp-setup $1" "$root/docs/guide.md" || fail "the guide has no 'sp-setup $1'"; }
 healthy() { must "$admin" 'sp-status --wait healthy --timeout 3m && sp-status && sp-security check'; }
 has_drive() { must "$1" "rm -f $2 && mknod $2 b $(stat -c '%Hr %Lr' "${drives[$3]}")"; } # system, path, drive
 new_drive() { # system, path
@@ -130,7 +129,7 @@ test_new_nodes() {
   step "each node leaves, alive or dead"
   for node in 4 5 6; do
     new_system "$node"
-    must 1 "sp-setup --add 10.0.0.$node,/dev/nvme1n1"
+    must 1 "$(guide '--add [0-9]' | sed "s/10.0.0.4/10.0.0.$node/")"
     case $node in
       4)
         keep_files 3
@@ -184,6 +183,17 @@ test_one_loss() {
   must 4 'sp-volume export cold | cmp - cold'
 }
 
+shut_down_and_start() { # the command that shuts down
+  local node
+  on 4 "$1" || true
+  for node in 4 5 6 "$hypervisor"; do
+    wait_for "! init_of $node >/dev/null"
+    cut_power "$node"
+  done
+  for node in 4 5 6 "$hypervisor"; do switch_on "$node"; done
+  healthy
+}
+
 test_shutdown() {
   step "a shutdown keeps what is still in memory"
   must "$hypervisor" 'systemctl stop load'
@@ -195,23 +205,23 @@ test_shutdown() {
   # It takes its time, and writes last.
   must 6 'systemd-run --unit late --remain-after-exit -p RequiresMountsFor=/srv/web1 -p "ExecStop=sh -c \"sleep 10; cp /root/file /srv/web1/late\"" true'
   for node in 4 5 6 "$hypervisor"; do must "$node" 'cp file /srv/web1/'; done
-  trial=$(grep -m 1 '^systemd-run .*--shutdown' "$root/docs/guide.md")
+  trial=$(guide '--wait .*--shutdown')
   must 4 "$trial"
   must 5 'mv .ssh/authorized_keys keys'
   must 4 "$trial; [ \$? -eq 7 ]"
   must 5 'mv keys .ssh/authorized_keys'
-  on 4 "$(guide '--shutdown --yes$')" || true
-  for node in 4 5 6 "$hypervisor"; do
-    wait_for "! init_of $node >/dev/null"
-    cut_power "$node"
-  done
-  for node in 4 5 6 "$hypervisor"; do switch_on "$node"; done
-  healthy
+  shut_down_and_start "$(guide '--shutdown --yes$')"
   for node in 4 5 6 "$hypervisor"; do
     wait_for "on $node '[ -b /dev/storpool/fs$node ]'"
     must "$node" "e2fsck -fn /dev/storpool/fs$node && mount /dev/storpool/fs$node /srv/web1 && cmp file /srv/web1/file"
   done
   must 6 'cmp file /srv/web1/late'
+
+  step "so does the shutdown by a UPS"
+  must 5 'cp file /srv/web1/again'
+  shut_down_and_start "$(guide '--shutdown --yes --force')"
+  wait_for "on 5 '[ -b /dev/storpool/fs5 ]'"
+  must 5 'mount /dev/storpool/fs5 /srv/web1 && cmp file /srv/web1/again'
 }
 
 test_hypervisor_leaves() {

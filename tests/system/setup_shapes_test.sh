@@ -72,7 +72,7 @@ test_two() {
   refused 4 --allow-pause 'sp-setup --restart'
   pause=--allow-pause restart_all 1 2
 
-  with_kills 'sp-setup --add --witness 10.99.0.9'
+  with_kills "$(guide '--add --witness' | for_these_computers)"
   voters_are 'alpha beta iota'
   is_healthy
   restart_all 1 2 9
@@ -96,7 +96,7 @@ test_two() {
 test_rooms() {
   new_computers 1 2 3 4 5 9
   give_library 1 2 3 4 9
-  with_kills 'sp-setup prod --room east 10.99.0.{1,2},/dev/sdb --room west 10.99.0.{3,4},/dev/sdb --witness 10.99.0.9'
+  with_kills "$(guide 'berlin --room' | for_these_computers)"
   has_copies 4 2 || fail "two rooms keep other copies"
   voters_are 'alpha beta gamma delta iota'
   managers_are '1 2 3 4'

@@ -7,6 +7,7 @@
 . "$root/tests/system/life_steps.sh"
 
 ask() { on "$admin" "$1 --json" </dev/null | jq -r "$2" | xargs; } # command, filter of jq
+for_these_computers() { sed 's/10\.0\.0\./10.99.0./g; s/nvme1n1/sdb/g'; } # a line of the guide
 voters_are() { same "$(ask 'sp-node list' '.[] | select(.voting).name')" "$1" voters; }
 managers_are() { same "$(on "$admin" sp-setup-plan managers </dev/null | xargs)" "$1" managers; }
 has_copies() { [ "$(ask 'sp-template show default' '.replication, .minCopies')" = "$1 $2" ]; } # copies, minimum
