@@ -2,6 +2,7 @@
 // active.
 //   sp-mgmt [--node N] [--config PATH] [--is-active | --unlock PATH]
 // Exit codes: 0 ended by a signal, or it is active; 4 it is not; others: sp(7).
+#include <fmt/format.h>
 #include <malloc.h>
 
 #include "audit/file_store_linux.h"

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/fields.h"
+#include "api/findings.h"
 #include "cluster/map/remote_export_rules.h"
 #include "cluster/map/target_rules.h"
 #include "cluster/map/target_uuid.h"
