@@ -101,8 +101,8 @@ sp_module(mgmt/system USES requests)
 sp_module(mgmt/jobs USES system)
 sp_module(mgmt/moves USES system)
 sp_module(mgmt/status USES jobs)
-sp_module(mgmt/calls USES status)
-sp_module(mgmt/service USES calls moves)
+sp_module(mgmt/calls USES status moves)
+sp_module(mgmt/service USES calls)
 sp_module(mgmt/http USES service LIBRARIES cpp-httplib Threads::Threads)
 add_library(sp_mgmt ALIAS sp_http) # all of them, for tests
 

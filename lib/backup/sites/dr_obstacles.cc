@@ -266,7 +266,7 @@ std::vector<std::string> obstacles_to(const care::Estate& estate, const Ledger& 
       found.push_back(std::move(text));
       continue;
     }
-    for (const care::Row& snapshot : point->snapshots) {
+    for (const care::Row& snapshot : point->disks()) {
       const std::string name = name_here(ledger, snapshot);
       if (name.empty()) continue;
       if (std::string wrong = api::check_name(api::NameKind::volume, name); !wrong.empty())

@@ -124,6 +124,7 @@ std::vector<std::string> selectors_of(const DrPlan& plan, const std::string& ent
   };
   look_for(entity);
   for (const care::Row& row : rows) {
+    if (care::is_definition(row)) continue;
     const std::string name =
         row.tags.contains(care::tag::slot) ? care::volume_name_of(row) : row.name;
     look_for("volume:" + name);

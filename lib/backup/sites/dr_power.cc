@@ -48,7 +48,7 @@ Was was_of_point(const care::Point& point, const Ledger& ledger) {
   const auto is_detached = [&](const care::Row& snapshot) {
     return ledger.heard.detached.contains(std::string(snapshot.tag(care::tag::volume)));
   };
-  return std::ranges::all_of(point.snapshots, is_detached) ? Was::detached : Was::unknown;
+  return std::ranges::all_of(point.disks(), is_detached) ? Was::detached : Was::unknown;
 }
 
 }  // namespace sp::sites

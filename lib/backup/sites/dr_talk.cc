@@ -7,6 +7,7 @@
 #include "api/fields.h"
 #include "backup/sites/dr_gate.h"
 #include "backup/sites/dr_power.h"
+#include "backup/volumecare/definition.h"
 #include "backup/volumecare/requests.h"
 #include "backup/volumecare/store_config.h"
 
@@ -64,9 +65,12 @@ Task<Result<Members>> find_members(Home& home, std::vector<Ledger> ledgers) {
     for (const auto& [name, entity] : estate.entities) {
       if (!group_of(ledger.plan, name, entity.volumes)) continue;
       of_plan.names.insert(name);
-      if (is_left_off(home.map(), ledger, entity))
+      if (is_left_off(home.map(), ledger, entity)) {
         for (const care::Row& volume : entity.volumes)
           of_plan.detached.emplace(care::key_of(volume));
+        // A site of release 0.4.0 takes it for a disk.
+        if (entity.definition) of_plan.detached.insert(care::definition_as_disk(entity).name);
+      }
       if (!care::is_machine(name) || (care::is_unique_label(name) && name == entity.identity.label))
         continue;
       for (const care::Row& volume : entity.volumes)

@@ -205,8 +205,7 @@ care::Estate own_estate(const map::Map& map, care::Config config, VolumeId horiz
 bool is_called(const care::Point& point, const std::string& word) {
   const auto stem = [](std::string_view name) { return name.substr(0, name.find('+')); };
   if (word.find('=') != std::string::npos && stem(word) != stem(point.entity)) return false;
-  return point.entity == word ||
-         std::any_of(point.snapshots.begin(), point.snapshots.end(), [&](const care::Row& row) {
+  return point.entity == word || std::ranges::any_of(point.disks(), [&](const care::Row& row) {
            return care::volume_name_of(row) == word ||
                   std::ranges::count(care::names_for(point.entity, row), word) != 0;
          });

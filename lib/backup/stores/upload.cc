@@ -45,7 +45,7 @@ void build_on(Upload& upload, sites::Home& home, const care::Point& parent, Poin
     if (base == nullptr || snapshot == nullptr || !sites::can_compare(*snapshot, *base)) continue;
     upload.parcels[i].base = base->id;
     chain.snapshots[i].base = api::identity_of(home.map(), *base);
-    has_base = true;
+    has_base = has_base || i < upload.local.point.disks().size();
   }
   if (has_base) upload.file = std::move(chain);
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/template_tag.h"
+#include "backup/volumecare/definition.h"
 #include "backup/volumecare/freezing.h"
 #include "platform/base/limits.h"
 #include "platform/base/planted.h"
@@ -89,7 +90,7 @@ Tags snapshot_tags(const Entity& entity, const Row& volume, const std::string& s
   tags[tag::entity] = entity_tag(entity.name);
   tags[tag::slot] = slot;
   tags[tag::time] = std::to_string(std::max<int64_t>(now_s, 0));
-  tags[tag::of] = std::to_string(entity.volumes.size());
+  tags[tag::of] = std::to_string(entity.volumes.size() + (entity.definition ? 1 : 0));
   tags[tag::volume] = key_of(volume);
   if (volume.tags.contains(tag::id)) tags[tag::had_id] = volume.global_id;
   if (const int64_t born_s = mark_of_volume(volume).born_s; born_s > 0)
@@ -253,6 +254,9 @@ Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snaps
   }
   find_returning(estate, volumes, snapshots);
   std::erase_if(volumes, is_unfinished);
+  std::vector<Row> definitions;
+  std::ranges::copy_if(volumes, std::back_inserter(definitions), is_definition_volume);
+  std::erase_if(volumes, is_definition_volume);
   std::vector<Membership> memberships = memberships_of(volumes, estate.config.groups);
   for (size_t i = 0; i < volumes.size(); ++i) {
     Entity& entity = estate.entities[memberships[i].entity];
@@ -268,6 +272,7 @@ Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snaps
     if (entity.problem.empty()) entity.policy = policy_name_of(estate.config, entity.volumes[0]);
     if (entity.problem.empty()) entity.problem = half_way(entity);
   }
+  assign_definitions(estate, std::move(definitions));
   std::vector<Row> copies;
   for (const Row& snapshot : snapshots) {
     if (note_copy(estate, snapshot)) copies.push_back(snapshot);
@@ -360,6 +365,11 @@ Take take_of(const Estate& estate, const Entity& entity, const std::string& labe
     if (estate.returning.contains(volume.global_id))
       tags[tag::home] = tags[std::string(api::template_tag)] = volume.template_name;
     take.items.push_back({volume.global_id, snapshot_name(volume, take.slot), std::move(tags)});
+  }
+  if (entity.definition) {
+    const Row row = definition_as_disk(entity);
+    take.items.push_back({row.global_id, snapshot_name(row, take.slot),
+                          snapshot_tags(entity, row, take.slot, now_s)});
   }
   // It had another name while another machine had its label.
   const Series* before = estate.series(entity.name);

@@ -32,6 +32,7 @@ struct Entity {
   std::string policy;   // that all of them have; empty: they have none that is sound
   std::string problem;  // why no point can be taken, and what to do; empty: none
   Identity identity{};
+  std::optional<Row> definition{};  // the volume that holds it (definition.h)
 };
 
 VolumeSet volumes_of(const Entity& entity);
@@ -53,7 +54,8 @@ struct Estate {
   int64_t copied_s = 0;  // when the last copy to a lower tier was begun or finished
   // Volumes on their way back from a lower tier, by global id. Their rows name the destination.
   std::set<std::string> returning;
-  size_t rows = 0;  // volumes and snapshots, whosever
+  std::vector<Row> spare_definitions;  // volumes of definitions that no entity has
+  size_t rows = 0;                     // volumes and snapshots, whosever
   // What tag::volume_at of some snapshots has to be, by their global ids. Empty: no tag.
   std::map<std::string, std::string> places;
   // The minimum delete delay of each site. Points of other sites stay.
@@ -66,7 +68,8 @@ struct Estate {
   const Policy* policy_of(const Entity& entity) const;  // null: it takes no points
 };
 
-// Volumes in which something is being received, imported or moved belong to no entity.
+// Volumes in which something is being received, imported or moved belong to no entity, and those of
+// definitions are none of its `volumes`.
 Estate estate_of(Config config, std::vector<Row> volumes, std::vector<Row> snapshots);
 
 // The one that the volume has by itself. Null: it gets no points.

@@ -65,10 +65,15 @@ std::vector<Demand> demands_of(const Estate& estate, uint64_t store_bytes) {
   for (const auto& [name, entity] : estate.entities) {
     for (const Row& volume : entity.volumes)
       tally.bytes += bytes_of(volume.name, volume.tags) - row_bytes;
-    if (const Policy* const policy = estate.policy_of(entity))
-      tally.add(estate.series(name),
-                tally.most(*policy, own_rules(*policy)) + 1 + policy->remotes.size(),
-                scheduled_take(estate, entity, 1'000'000'000));
+    const Policy* const policy = estate.policy_of(entity);
+    if (policy == nullptr) continue;
+    Take like = scheduled_take(estate, entity, 1'000'000'000);
+    if (!policy->definition.empty() && !entity.definition) {
+      like.items.push_back(like.items[0]);
+      ++tally.rows;
+    }
+    tally.add(estate.series(name),
+              tally.most(*policy, own_rules(*policy)) + 1 + policy->remotes.size(), like);
   }
   for (const auto& [id, series] : estate.points) {
     const Policy* const policy = estate.config.find(series[0].policy);
@@ -96,9 +101,12 @@ uint64_t snapshots_after(const Estate& estate, const std::string& entity, const 
   Series series;
   if (policy != nullptr) {
     const int64_t first_s = slot_start(entity, policy->every_s, now.host_s) + policy->every_s;
-    Point point{.entity = entity, .of = static_cast<uint32_t>(alive->second.volumes.size())};
+    Point point{.entity = entity};
     for (const Row& volume : alive->second.volumes)
       point.snapshots.push_back({.tags = {{tag::volume, volume.global_id}}});
+    if (!policy->definition.empty())
+      point.snapshots.push_back({.tags = {{tag::volume, std::string(definition_ending)}}});
+    point.of = static_cast<uint32_t>(point.snapshots.size());
     std::vector<int64_t> times =
         times_kept(own_rules(*policy), policy->every_s, first_s, now.host_s + days * 86400);
     if (present == nullptr || (*present)[0].time_s < first_s - policy->every_s)

@@ -70,12 +70,9 @@ std::vector<Problem> hook_problems_of(const Estate& estate) {
     if (const FrozenMark mark = frozen_mark_of(entity); !mark.failure.empty())
       problems.push_back({name, still_frozen_text(entity, mark.failure)});
     const Policy* const policy = estate.policy_of(entity);
-    const Series* const series = estate.series(name);
-    if (policy == nullptr || policy->freeze.empty() || series == nullptr) continue;
-    // The point before a revert has a date, and says nothing of the hook.
-    const auto newest = std::ranges::find_if(
-        *series, [](const Point& point) { return point.snapshots[0].delete_at_s == 0; });
-    if (newest == series->end()) continue;
+    if (policy == nullptr || policy->freeze.empty()) continue;
+    const Point* const newest = newest_undated(estate.series(name));
+    if (newest == nullptr) continue;
     if (const std::string why = unfrozen_reason_of(*newest); !why.empty())
       problems.push_back({name, unfrozen_text(why)});
   }

@@ -140,7 +140,7 @@ std::vector<Identity> identities_in(const Point& point) {
   std::vector<Identity> all;
   all.reserve(point.snapshots.size());
   SameLabel rows;
-  for (const Row& snapshot : point.snapshots)
+  for (const Row& snapshot : point.disks())
     rows.emplace_back(&snapshot, &all.emplace_back(identity_of(point.entity, snapshot)));
   settle_clouds(rows);
   return all;

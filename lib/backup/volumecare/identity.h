@@ -48,7 +48,7 @@ struct Membership {
 // One for each volume. The names are right if all volumes of a cluster with these labels are given.
 std::vector<Membership> memberships_of(std::span<const Row> volumes,
                                        const std::vector<std::string>& groups);
-// One for each snapshot. A point of version 0.2.0 can have volumes of several machines.
+// One for each disk. A point of version 0.2.0 can have volumes of several machines.
 std::vector<Identity> identities_in(const Point& point);
 bool has_several_machines(const Point& point);
 

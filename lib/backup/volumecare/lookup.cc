@@ -49,7 +49,7 @@ std::vector<std::pair<const Point*, const Row*>> former_volumes(const Estate& es
   std::vector<std::pair<const Point*, const Row*>> found;
   for (const auto& [id, series] : estate.points)
     for (size_t i = 0; i < std::min(points_of_each, series.size()); ++i)
-      for (const Row& snapshot : series[i].snapshots)
+      for (const Row& snapshot : series[i].disks())
         if (is_snapshot_of_called(snapshot, text)) found.emplace_back(&series[i], &snapshot);
   std::stable_sort(found.begin(), found.end(),
                    [](const auto& a, const auto& b) { return a.first->time_s > b.first->time_s; });
@@ -76,7 +76,7 @@ Result<PointPart> part_of_instance(const Estate& estate, const std::string& enti
   if (!mark) return PointPart();
   const Row* snapshot = point.of_volume(*mark);
   // An earlier volume may have had the name.
-  for (const Row& other : point.snapshots)
+  for (const Row& other : point.disks())
     if (snapshot == nullptr && is_snapshot_of_called(other, called)) snapshot = &other;
   PointPart part{.snapshots = {snapshot}, .is_one_volume = true};
   const VolumeMark meant = snapshot == nullptr ? *mark : mark_of_snapshot(*snapshot);
@@ -118,6 +118,7 @@ Result<std::string> find_renamed(const Estate& estate, std::string_view text) {
 // Copies that version 0.2.0 has sent name no owner, but later points of their volumes may.
 std::vector<Identity> identities_to_restore(const Estate& estate, const Point& point) {
   Point known = point;
+  known.snapshots.resize(point.disks().size());
   std::set<map::Owner> owners;
   for (Row& snapshot : known.snapshots) {
     snapshot.tenant = owner_to_restore(estate, snapshot);

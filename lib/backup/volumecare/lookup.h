@@ -34,7 +34,7 @@ bool names_a_volume(std::string_view called);
 // What a revert to this point is about. `entity` and `called` are as for find_point().
 struct PointPart {
   const Entity* machine = nullptr;    // null: it has no volume here
-  std::vector<const Row*> snapshots;  // without those of other machines with the same label
+  std::vector<const Row*> snapshots;  // of disks, without those of other machines with the label
   bool is_one_volume = false;  // of an instance (estate.h), whose other volumes are not meant
 };
 // Code::invalid if the point has several machines, and `called` means none of them alone.

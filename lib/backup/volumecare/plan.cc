@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "backup/volumecare/definition.h"
 #include "backup/volumecare/freezing.h"
 #include "backup/volumecare/tier_plan.h"
 #include "backup/volumecare/times.h"
@@ -440,6 +441,7 @@ std::vector<Problem> problems_of(const Estate& estate) {
   }
   std::ranges::move(tier_problems_of(estate), std::back_inserter(problems));
   std::ranges::move(hook_problems_of(estate), std::back_inserter(problems));
+  std::ranges::move(definition_problems_of(estate), std::back_inserter(problems));
   return problems;
 }
 

@@ -69,7 +69,7 @@ Pruning plan_pruning(const Estate& estate, const Now& now);
 struct Problem {
   std::string entity, text;
 };
-// Entities that get no points, and points that nothing ever deletes, by mistake. Also freeze hooks
+// Entities that get no points, and points that nothing ever deletes, by mistake. Also hooks
 // that have failed, and points that do not reach their lower tier.
 std::vector<Problem> problems_of(const Estate& estate);
 

@@ -43,7 +43,8 @@ std::string cluster_of_origin(const Row& snapshot) {
 void sort_snapshots(Point& point) {
   std::vector<Row>& rows = point.snapshots;
   std::sort(rows.begin(), rows.end(), [](const Row& a, const Row& b) {
-    return std::pair(a.tag(tag::volume), a.serial) < std::pair(b.tag(tag::volume), b.serial);
+    return std::tuple(is_definition(a), a.tag(tag::volume), a.serial) <
+           std::tuple(is_definition(b), b.tag(tag::volume), b.serial);
   });
   const auto same_volume = [](const Row& a, const Row& b) {
     return a.tag(tag::volume) == b.tag(tag::volume);
@@ -211,6 +212,20 @@ bool Point::whole() const {
   return SP_PLANTED_BUG(care_counts_copies) ? snapshots.size() == of : snapshots.size() >= of;
 }
 
+bool is_definition(const Row& snapshot) {
+  return snapshot.tag(tag::volume).ends_with(definition_ending);
+}
+
+std::span<const Row> Point::disks() const {
+  size_t count = snapshots.size();
+  while (count > 1 && is_definition(snapshots[count - 1])) --count;
+  return {snapshots.data(), count};
+}
+
+const Row* Point::definition() const {
+  return disks().size() < snapshots.size() ? &snapshots.back() : nullptr;
+}
+
 bool Point::is_untouched_by_loss() const {
   return std::ranges::none_of(
       snapshots, [](const Row& row) { return row.older_than_loss || row.stands_on_loss; });
@@ -252,7 +267,7 @@ bool Point::is_at(const std::string& other_site) const {
 
 VolumeSet volumes_of(const Point& point) {
   VolumeSet volumes;
-  for (const Row& snapshot : point.snapshots) volumes.add(mark_of_snapshot(snapshot));
+  for (const Row& snapshot : point.disks()) volumes.add(mark_of_snapshot(snapshot));
   return volumes;
 }
 
@@ -340,6 +355,13 @@ const Point* newest_whole(const Series& series) {
   const auto at =
       std::find_if(series.begin(), series.end(), [](const Point& point) { return point.whole(); });
   return at == series.end() ? nullptr : &*at;
+}
+
+const Point* newest_undated(const Series* series) {
+  if (series == nullptr) return nullptr;
+  const auto at = std::ranges::find_if(
+      *series, [](const Point& point) { return point.snapshots[0].delete_at_s == 0; });
+  return at == series->end() ? nullptr : &*at;
 }
 
 std::string volume_name_of(const Row& snapshot) {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -128,6 +129,10 @@ bool is_machine(std::string_view entity);
 std::string entity_tag(std::string_view entity);
 std::string entity_from_tag(std::string_view text);
 
+// Ends the tag::volume of the snapshot that holds the definition of the machine (definition.h).
+constexpr std::string_view definition_ending = ".definition";
+bool is_definition(const Row& snapshot);
+
 // What the snapshots of one point have in common.
 struct PointKey {
   std::string site, entity;
@@ -144,9 +149,12 @@ struct Point {
   int64_t arrived_s = 0;       // of its last snapshot, by this cluster
   uint64_t serial = 0;         // the highest order_of() its snapshots
   uint32_t of = 0;             // snapshots that it should have
-  std::vector<Row> snapshots;  // by tag::volume
+  std::vector<Row> snapshots;  // by tag::volume; that of the definition is the last
   bool earlier = false;        // another machine has had the name of its entity since
   bool whole() const;          // one for each of `of` volumes
+  // The first snapshots, without that of the definition. If only that one is left, it is the disk.
+  std::span<const Row> disks() const;
+  const Row* definition() const;  // null: it has none
   bool is_untouched_by_loss() const;
   // It is older than a loss of data, or a copy that was built on such a snapshot.
   bool may_lack_data() const;
@@ -156,7 +164,7 @@ struct Point {
   const Row* of_volume(std::string_view key) const;    // null: none
   const Row* of_volume(const VolumeMark& mark) const;  // null: none
 };
-VolumeSet volumes_of(const Point& point);
+VolumeSet volumes_of(const Point& point);  // its disks
 // Whether they are one point, in whichever clusters.
 bool is_same(const Point& a, const Point& b);
 
@@ -185,6 +193,8 @@ using Points = std::map<SeriesId, Series>;
 using VolumesByEntity = std::map<std::string, VolumeSet>;
 Points points_of(std::vector<Row> snapshots, const VolumesByEntity& today = {});
 const Point* newest_whole(const Series& series);  // null: none
+// The point before a revert has a date, and is taken without hooks. Null: none, or no series.
+const Point* newest_undated(const Series* series);
 
 // The name that the volume of this snapshot had; empty: none.
 std::string volume_name_of(const Row& snapshot);

@@ -100,17 +100,22 @@ void read_tier(Keys& keys, Policy& policy) {
     keys.fault("tier-after", "a locked point cannot move: give at least the time of 'locked'");
 }
 
+std::string read_hook_name(Keys& keys, const char* key) {
+  std::string name = keys.text(key).value_or("");
+  if (!name.empty() && !is_hook_name(name))
+    keys.fault(key, in_quotes(name) +
+                        " is not the name of a program in the directory freeze/ beside "
+                        "sp.toml: put it there, and give its name alone");
+  return name;
+}
+
 void read_freeze(Keys& keys, Policy& policy) {
-  policy.freeze = keys.text("freeze").value_or("");
+  policy.freeze = read_hook_name(keys, "freeze");
   const auto timeout_s = keys.seconds("freeze-timeout", 1);
   if (policy.freeze.empty()) {
     if (timeout_s) keys.fault("freeze-timeout", "add 'freeze = NAME', which names the hook");
     return;
   }
-  if (!is_hook_name(policy.freeze))
-    keys.fault("freeze", in_quotes(policy.freeze) +
-                             " is not the name of a program in the directory freeze/ beside "
-                             "sp.toml: put it there, and give its name alone");
   if (timeout_s > freeze_timeout_s_max)
     keys.fault("freeze-timeout", "at most 2m, because the virtual machine hangs meanwhile");
   policy.freeze_timeout_s = timeout_s.value_or(freeze_timeout_s_default);
@@ -135,6 +140,7 @@ Policy read_policy(Keys& keys, const Config& config, const std::vector<std::stri
   if (policy.locked_s > locked_s_max) keys.fault("locked", "at most 366d");
   read_tier(keys, policy);
   read_freeze(keys, policy);
+  policy.definition = read_hook_name(keys, "definition");
   return policy;
 }
 

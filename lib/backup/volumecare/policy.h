@@ -38,6 +38,7 @@ struct Policy {
   int64_t tier_after_s = 0;                      // the age at which they move there
   std::string freeze;                            // the name of the freeze hook; empty: none
   int64_t freeze_timeout_s = 0;                  // for each of freezing, staying frozen and thawing
+  std::string definition;                        // the name of the definition hook; empty: none
   bool operator==(const Policy&) const = default;
 };
 

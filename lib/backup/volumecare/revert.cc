@@ -135,7 +135,7 @@ class Reverting {
     for (const care::Row& volume : volumes_)
       if (chosen_.point->of_volume(care::mark_of_volume(volume)) == nullptr)
         session_.warn(care::shown_volume(volume) + " is not in that point: it stays as it is");
-    for (const care::Row& snapshot : chosen_.point->snapshots) {
+    for (const care::Row& snapshot : chosen_.point->disks()) {
       if (std::ranges::count(snapshots_, &snapshot) != 0) continue;
       session_.warn(fmt::format(
           "snapshot {} of that point is left out, because {}", snapshot.name,
@@ -185,6 +185,7 @@ class Reverting {
     const int64_t now_s = chosen_.view.now.host_s;
     care::Take take = care::take_of(chosen_.view.estate, *chosen_.alive,
                                     "unfinished-" + care::second_label(now_s), now_s);
+    take.items.resize(chosen_.alive->volumes.size());  // without the definition
     for (care::Take::Item& item : take.items) item.tags = {{care::tag::saves, item.volume_id}};
     SP_AWAIT_CHECK(session_.change(take_point(take, {}, before_revert_kept_s)));
     for (const care::Take::Item& item : take.items)

@@ -37,7 +37,12 @@ struct Run {
   Task<Status> take_points(std::vector<const care::Entity*> due);
   Task<Result<MaybeTaken>> take_one(const care::Entity* entity, care::Tags more);
   Task<Status> run_hooks(std::vector<HookJob> jobs);
+  Task<Status> take_due(std::vector<const care::Entity*> due, HookJobs jobs);
   Task<Status> prune();
+  Task<Status> drop_spare_definitions();
+  Session session() {
+    return {client, [this] { return lock.renew(); }, nullptr};
+  }
   void note(const std::string& entity, std::string text) {
     report.problems.push_back({care::shown_entity(view.estate, entity), std::move(text)});
   }
@@ -48,6 +53,7 @@ struct Run {
   Lock lock{client, process};
   Report report{};
   View view{};
+  Undefined undefined{};
   size_t stuck = 0;                 // points that could not be taken just now
   ptrdiff_t standing_problems = 0;  // the first ones of the report, which follow from the view
 };
@@ -59,13 +65,43 @@ Task<Status> Run::take_and_prune() {
   std::vector<const care::Entity*> due = care::due_entities(view.estate, view.now.host_s);
   const HookJobs jobs = options.hooks == nullptr ? HookJobs() : take_hook_jobs(view.estate, due);
   if (!due.empty() || !jobs.urgent.empty() || !jobs.others.empty()) {
-    SP_AWAIT_CHECK(run_hooks(jobs.urgent));
-    SP_AWAIT_CHECK(take_points(due));
-    SP_AWAIT_CHECK(run_hooks(jobs.others));
+    SP_AWAIT_CHECK(take_due(due, jobs));
     SP_AWAIT_CHECK(refresh_view());
     if (!view.configured) co_return {};
   }
-  SP_AWAIT_RETURN(prune());
+  SP_AWAIT_CHECK(prune());
+  SP_AWAIT_RETURN(drop_spare_definitions());
+}
+
+// Machines without hooks wait for none. No machine is frozen while definitions are written.
+Task<Status> Run::take_due(std::vector<const care::Entity*> due, HookJobs jobs) {
+  std::vector<const care::Entity*> plain, defined;
+  for (const care::Entity* const entity : due)
+    (options.inquire && wants_definition(view.estate, *entity) ? defined : plain).push_back(entity);
+  std::vector<const care::Entity*> asked = defined;
+  for (const HookJob& job : jobs.others)
+    if (options.inquire && job.wants_point && wants_definition(view.estate, *job.entity))
+      asked.push_back(job.entity);
+  SP_AWAIT_CHECK(run_hooks(jobs.urgent));
+  SP_AWAIT_CHECK(take_points(plain));
+  if (!asked.empty()) {
+    SP_AWAIT(undefined, renew_definitions(session(), process, options.inquire, view.estate, asked));
+    stuck = 0;
+    SP_AWAIT_CHECK(take_points(defined));
+  }
+  SP_AWAIT_RETURN(run_hooks(jobs.others));
+}
+
+// They go by the trash, because only tags say what they are. What fails is left to the next run.
+Task<Status> Run::drop_spare_definitions() {
+  for (const care::Row& volume : view.estate.spare_definitions) {
+    if (view.estate.attached.contains(volume.global_id)) continue;
+    api::SpPurge purge;
+    purge.volumes = std::vector{as_seen(volume, false)};
+    purge.buckets = view.versions;
+    SP_AWAIT_CHECK(change(api::encode_call(std::move(purge))));
+  }
+  co_return {};
 }
 
 Task<Status> Run::refresh_view() {
@@ -98,6 +134,7 @@ Task<Result<MaybeTaken>> Run::take_one(const care::Entity* entity, care::Tags mo
     co_return MaybeTaken();
   }
   care::Take take = care::scheduled_take(view.estate, *entity, process.wall_ms() / 1000);
+  more.merge(undefined_tags(undefined, *entity));
   SP_AWAIT(const Status taken, change(api::encode_call(take_point(take, more))));
   if (taken.ok()) {
     report.taken.push_back({care::shown_entity(view.estate, entity->name), "", take.slot});
@@ -128,11 +165,10 @@ Task<Status> Run::take_points(std::vector<const care::Entity*> due) {
 Task<Status> Run::run_hooks(std::vector<HookJob> jobs) {
   if (jobs.empty()) return Status();
   stuck = 0;
-  const Session session{client, [this] { return lock.renew(); }, nullptr};
   const TakePoint take = [this](const care::Entity* entity, care::Tags more) {
     return take_one(entity, std::move(more));
   };
-  return take_with_hooks(session, process, *options.hooks, std::move(jobs), take,
+  return take_with_hooks(session(), process, *options.hooks, std::move(jobs), take,
                          view.estate.config.pace);
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/volumecare/defining.h"
 #include "backup/volumecare/lock.h"
 #include "backup/volumecare/look.h"
 
@@ -25,6 +26,7 @@ struct RunOptions {
   io::Duration patience{};  // for the lock
   bool past_brake = false;
   Hooks* hooks = nullptr;  // null: points are taken without freeze hooks
+  Inquire inquire{};       // null: definitions are not renewed
 };
 
 struct Report {

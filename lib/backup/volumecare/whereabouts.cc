@@ -41,7 +41,7 @@ void add_absent(care::Estate& estate, const care::Series& series, const care::No
                 const std::set<std::string>& members, std::vector<Absent>& absent) {
   std::map<std::pair<std::string, int64_t>, Absent> volumes;
   for (const care::Point& point : series) {
-    for (const care::Row& snapshot : point.snapshots) {
+    for (const care::Row& snapshot : point.disks()) {
       const std::string_view place = snapshot.tag(care::tag::volume_at);
       if (members.empty() && place.empty()) continue;
       const care::VolumeMark mark = care::mark_of_snapshot(snapshot);

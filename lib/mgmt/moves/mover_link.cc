@@ -85,7 +85,8 @@ std::shared_ptr<client::Volume> MoverLink::open(VolumeId id) {
   return volume;
 }
 
-MoverLinks::MoverLinks(Core& core, io::Wakeup& changed) : core_(core), changed_(changed) {
+MoverLinks::MoverLinks(Core& core, io::Wakeup& changed, uint8_t* instance)
+    : core_(core), changed_(changed), instance_(instance) {
   const member::Options& service = core.options.member;
   client_.key = service.key;
   client_.self = service.self;
@@ -99,7 +100,7 @@ MoverLinks::MoverLinks(Core& core, io::Wakeup& changed) : core_(core), changed_(
 Result<MoverLink*> MoverLinks::to(ClusterId cluster) {
   const map::Map& map = core_.map();
   if (!own_) {
-    uint8_t& instance = core_.shared<MoverInstance>().number;
+    uint8_t& instance = instance_ != nullptr ? *instance_ : core_.shared<MoverInstance>().number;
     if (instance == 0) {
       SP_TRY(instance, core_.options.claim_instance());
     }

@@ -41,8 +41,9 @@ class MoverLink {
 
 class MoverLinks {
  public:
-  // `changed` gets a signal after each change of the map of a link.
-  MoverLinks(Core& core, io::Wakeup& changed);
+  // `changed` gets a signal after each change of the map of a link. `instance` keeps the number of
+  // another client than the mover's for as long as the process lives, and is 0 at first.
+  MoverLinks(Core& core, io::Wakeup& changed, uint8_t* instance = nullptr);
 
   // Creates the link if necessary. Fails until it is registered.
   Result<MoverLink*> to(ClusterId cluster);
@@ -58,6 +59,7 @@ class MoverLinks {
 
   Core& core_;
   io::Wakeup& changed_;
+  uint8_t* instance_;
   member::Options client_;
   std::unique_ptr<MoverLink> own_;
   std::map<ClusterId, Guest> guests_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backup/volumecare/definition.h"
 #include "backup/volumecare/estate.h"
 #include "backup/volumecare/site_config.h"
 #include "platform/base/checksum.h"
@@ -41,6 +42,7 @@ std::vector<std::string> volume_words(const map::Map& map, const map::Volume& ro
     add(row.name);
     add(map::global_id_text(map, row.id));
     add(api::tag_of(row, care::tag::id));
+    add(api::tag_of(row, care::tag::defines));
     return words;
   }
   for (const char* const tag : {care::tag::volume, care::tag::had_id, care::tag::name})

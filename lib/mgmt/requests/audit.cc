@@ -66,8 +66,10 @@ std::string for_one_line(std::string_view text, size_t bytes_max) {
 
 std::string arguments_without_secrets(const Request& request, const Value& json) {
   std::string arguments;
-  // Nobody knows what clients keep in the key-value store: only its keys are shown.
-  const bool is_hidden = request.path.find("KV/") != std::string::npos;
+  // Nobody knows what clients keep in the key-value store: only its keys are shown. The same holds
+  // for the definition of a virtual machine.
+  const bool is_hidden = request.path.find("KV/") != std::string::npos ||
+                         request.path.find("SpDefinition") != std::string::npos;
   if (!json.is_null()) append_arguments(arguments, json, is_hidden);
   return arguments;
 }

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "api/fields.h"
 #include "backup/sites/home.h"
 #include "backup/volumecare/site_config.h"
@@ -91,10 +93,14 @@ Status check_bucket_is_open(const map::Map& map, const map::Command& command) {
       map.cluster.feature_level >= map::level_of_locks)
     return {};
   const auto config = care_config_of(set->set.at(care::config_key));
-  if (!config.ok() || !has_locks(*config)) return {};
-  return Error(Code::refused, fmt::format("the key 'locked' needs feature level {}: upgrade all "
-                                          "nodes, then run 'sp-node raise-level'",
-                                          map::level_of_locks));
+  if (!config.ok()) return {};
+  // Definitions came with the same release.
+  const auto defines = [](const auto& policy) { return !policy.second.definition.empty(); };
+  if (!has_locks(*config) && std::ranges::none_of(config->policies, defines)) return {};
+  return Error(Code::refused,
+               fmt::format("the key '{}' needs feature level {}: upgrade all "
+                           "nodes, then run 'sp-node raise-level'",
+                           has_locks(*config) ? "locked" : "definition", map::level_of_locks));
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "api/fields.h"
 #include "backup/sites/dr_ledger.h"
 #include "backup/sites/home.h"
+#include "backup/volumecare/definition.h"
 #include "backup/volumecare/estate.h"
 #include "backup/volumecare/site_config.h"
 #include "backup/volumecare/times.h"
@@ -75,11 +76,13 @@ care::Config policies_in(const std::string& text) {
 }
 
 // Clouds and tests create and delete scratch volumes all day. sp-dr deletes what has moved to the
-// other site.
+// other site, and sp-vcctl the volumes of definitions.
 bool deletion_counts(Context& context, const map::Volume& row) {
   const map::Map& map = context.map();
   const std::string plan = "plan." + std::string(tag_of(row, care::tag::moving));
   if (context.caller().role == Role::admin && pairs_of(map, sites::dr_bucket).contains(plan))
+    return false;
+  if (context.caller().role == Role::admin && care::is_definition_volume(sites::row_of(map, row)))
     return false;
   if (context.member().time().due_ms - row.created_ms >= scratch_life_ms) return true;
   const auto& creators = context.core().shared<TokenDeeds>().creators;

@@ -58,7 +58,7 @@ Status make_volumes(Site& site, keeper::Restorer& restorer, const Member& member
                     const std::set<std::string_view>& made) {
   const Ledger& ledger = site.ledger();
   const Was was = sites::was_of_point(*member.point, ledger);
-  for (const care::Row& snapshot : member.point->snapshots) {
+  for (const care::Row& snapshot : member.point->disks()) {
     if (made.contains(snapshot.tag(care::tag::volume))) continue;
     care::Tags tags = care::volume_tags_of(snapshot);
     tags[care::tag::plan] = tags[care::tag::moving] = ledger.plan.name;
@@ -103,7 +103,7 @@ Members arrived(Site& site, const care::Estate& estate) {
   if (ledger.work.how == "abort") return live_members(estate, ledger);
   std::map<std::string_view, size_t> groups;  // by the keys of volumes
   for (const Member& member : pinned_points(site, estate))
-    for (const care::Row& snapshot : member.point->snapshots)
+    for (const care::Row& snapshot : member.point->disks())
       groups[snapshot.tag(care::tag::volume)] = member.group;
   Members members;
   for (const auto& [name, entity] : estate.entities) {

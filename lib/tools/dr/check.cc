@@ -68,7 +68,7 @@ Status check_room(Site& site, const Members& members, Checks& checks) {
   SP_TRY(const api::Value templates, site.cluster().get("VolumeTemplatesStatus"));
   std::map<std::string, uint64_t> sizes;
   for (const Member& member : members)
-    for (const care::Row& snapshot : member.point->snapshots)
+    for (const care::Row& snapshot : member.point->disks())
       sizes[snapshot.template_name] += snapshot.size_bytes;
   for (const api::Value& row : templates.elements()) {
     const auto size = sizes.find(row["name"].text_or_empty());

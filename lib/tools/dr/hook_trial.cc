@@ -16,7 +16,7 @@ Machines machines_to_come(const Site& site, const care::Estate& estate) {
         Machine{label_for_hook(estate.config, member.entity, member.point->snapshots[0]),
                 site.ledger().plan.groups[member.group]});
     machine.tenant = care::identity_of(*member.point).owner.name;
-    for (const care::Row& snapshot : member.point->snapshots) {
+    for (const care::Row& snapshot : member.point->disks()) {
       const std::string name = name_here(site.ledger(), snapshot);
       machine.volumes.push_back(name.empty() ? "~" + care::volume_id_of(snapshot) : name);
       machine.snapshot_ids.push_back(snapshot.global_id);

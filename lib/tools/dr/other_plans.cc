@@ -49,7 +49,7 @@ std::vector<std::string> clashes_to_come(const care::Estate& estate, const care:
     if (!runs_here(other)) {
       for (const Member& member : choose(estate, other).members) {
         machines.insert(care::full_name(care::identity_of(*member.point)));
-        for (const care::Row& snapshot : member.point->snapshots)
+        for (const care::Row& snapshot : member.point->disks())
           names.insert(name_here(other, snapshot));
       }
     }
@@ -61,7 +61,7 @@ std::vector<std::string> clashes_to_come(const care::Estate& estate, const care:
       else if (would_select(other, member))
         found.push_back(fmt::format("plan {} would select {} here too: use other tags in one plan",
                                     other.plan.name, care::shown_entity(estate, member.entity)));
-      for (const care::Row& snapshot : member.point->snapshots)
+      for (const care::Row& snapshot : member.point->disks())
         if (const std::string name = name_here(ledger, snapshot);
             !name.empty() && names.contains(name))
           found.push_back(fmt::format("plan {} needs the name {} too: give one plan a 'prefix'",

@@ -70,7 +70,7 @@ void print_points(Site& site, const Values& v, const Members& members, int64_t l
     const int64_t lost = (std::max<int64_t>(lost_at_s - member.point->time_s, 0) + 59) / 60;
     most = std::max(most, lost);
     std::string names;
-    for (const care::Row& snapshot : member.point->snapshots)
+    for (const care::Row& snapshot : member.point->disks())
       names += (names.empty() ? "" : ",") + name_here(site.ledger(), snapshot);
     table.add({member.entity, site.ledger().plan.groups[member.group],
                care::time_text(member.point->time_s), lost, names});

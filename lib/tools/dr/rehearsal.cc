@@ -66,7 +66,7 @@ Status begin_test(Site& site, const care::Estate& estate, const Members& members
                        {test_group_tag, site.ledger().plan.groups[member.group]}};
     if (const Was was = sites::was_of_point(*member.point, site.ledger()); was != Was::unknown)
       tags[sites::was_tag] = was_text(was);
-    for (const care::Row& snapshot : member.point->snapshots) {
+    for (const care::Row& snapshot : member.point->disks()) {
       std::string name = name_here(site.ledger(), snapshot);
       if (name.empty()) name = snapshot.tag(care::tag::volume);
       tags[test_label_tag] =

@@ -30,7 +30,7 @@ constexpr std::string_view more_of_drivers =
     "SnapshotExport SnapshotUnexport VolumeExport VolumeMoveToRemote SnapshotMoveToRemote KV "
     "iSCSIConfig";
 constexpr std::string_view some_of_admins =
-    "SpOutdatedAccept "
+    "SpOutdatedAccept SpDefinitionWrite SpDefinitionRead "
     "SpStateSave SpPurge SpSnapshotRedate DiskIgnore VolumeAbandonDisk LocationAdd RemoteBridgeAdd "
     "SpAudit SpAuditVerify SpSecretsSeal SpSecretKeys SpSecretKeyRecover SpPointRevert "
     "SpServerForget SpNodeAdd SpNodeRemove SpFeatureLevelRaise SpTokensList SpTokenCreate "
