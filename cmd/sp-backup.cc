@@ -3,7 +3,7 @@
 //   sp-backup check [STORE]
 //   sp-backup run | status | list | verify | prune  [STORE [ENTITY]]
 //   sp-backup fetch STORE ENTITY [POINT] | extract STORE ENTITY POINT DIRECTORY
-//   sp-backup open STORE ENTITY POINT SOCKET | delete STORE ENTITY POINT
+//   sp-backup open STORE ENTITY POINT SOCKET | definition | delete STORE ENTITY POINT
 // Exit codes: sp(7); 4 when `status` finds a store late, or `check` finds it exposed;
 // 9 when an object is damaged.
 #include "tools/backup/verbs.h"
@@ -109,6 +109,10 @@ void Command::add_restore_verbs() {
       .text("--cluster", "ID", v.cluster, cluster_help)
       .flag("--skip-damaged", v.skip_damaged,
             "Write the intact blocks of a damaged volume, and list the lost ranges.");
+  on_entity("definition", "Print the definition of the virtual machine that a point carries.",
+            backup::definition)
+      .argument("POINT", v.point, "The recovery point, as 'list' prints it, or 'latest'.")
+      .text("--cluster", "ID", v.cluster, cluster_help);
   on_entity("open", "Serve a point read-only over NBD. With a path as STORE, it needs no cluster.",
             backup::open)
       .argument("POINT", v.point, "The recovery point, as 'list' prints it, or 'latest'.")

@@ -1,7 +1,7 @@
 // sp-vcctl: recovery points of virtual machines, by policies.
 //   sp-vcctl config show | edit | check [FILE] | set FILE
 //   sp-vcctl run | tier | plan [ENTITY] | status [ENTITY] | take ENTITY
-//   sp-vcctl hold | release | revert | clone | forget ENTITY POINT
+//   sp-vcctl hold | release | revert | clone | definition | forget ENTITY POINT
 //   sp-vcctl end SITE [ENTITY]
 // Exit codes: sp(7); of `run` 4 when an entity got no point, 5 when the brake holds.
 #include "tools/cli/exit_code.h"
@@ -17,6 +17,8 @@ int main(int argc, char** argv) {
   cli::Remote remote(options, cli::Remote::Reach::own_cluster);
   vcctl::Cluster cluster(remote);
   const char* const entity = "A virtual machine, such as cvm=UUID, or a volume.";
+  const char* const point =
+      "The time or slot of the point, as 'status' prints it, 'latest' or before:TIME.";
   const auto verb = [&](const char* name, const char* help, auto work) -> cli::Options& {
     return options.verb(name, help).run([&, work] {
       remote.dry_run = v.dry_run;
@@ -35,8 +37,7 @@ int main(int argc, char** argv) {
   const auto of_point = [&](const char* name, const char* help, auto work) -> cli::Options& {
     return change(name, help, work)
         .argument("ENTITY", v.entity, entity)
-        .argument("POINT", v.point,
-                  "The time or slot of the point, as 'status' prints it, 'latest' or before:TIME.");
+        .argument("POINT", v.point, point);
   };
 
   change("config", "Show, edit, check or set the policies.", vcctl::config)
@@ -90,6 +91,19 @@ int main(int argc, char** argv) {
       .check([&]() -> Status {
         if (v.tenant.empty() || !v.no_tenant) return {};
         return Error(Code::invalid, "give either --tenant or --no-tenant");
+      });
+  verb("definition", "Print the definition of a virtual machine, with its restored disks.",
+       vcctl::definition)
+      .argument("ENTITY", v.entity, entity)
+      .argument("POINT", v.point, point)
+      .flag("--clone", v.of_clone, "Name the volumes that 'clone' has created from the point.")
+      .text("--suffix", "TEXT", v.suffix, "With --clone, the suffix of these (default -clone).")
+      .flag("--original", v.original, "Print the definition as it was stored.")
+      .check([&]() -> Status {
+        if (v.of_clone && v.original)
+          return Error(Code::invalid, "give either --clone or --original");
+        if (v.of_clone || v.suffix == vcctl::Values().suffix) return {};
+        return Error(Code::invalid, "--suffix needs --clone");
       });
   of_point("forget",
            "Delete a recovery point, or with 'all' every point of a deleted virtual machine.",

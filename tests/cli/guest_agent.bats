@@ -42,6 +42,8 @@ case "${0##*/} $*" in
   'qm status'*) if runs; then echo 'status: running'; else echo 'status: stopped'; fi ;;
   'qm guest cmd'*) agent "$3" "${4#fsfreeze-}" ;;
   virsh*' list --uuid') echo 101; ! runs || echo 100; echo ;;
+  virsh*' list --uuid --all') echo 101; echo 100 ;;
+  virsh*' dumpxml --inactive --security-info '*) echo "<domain>${!#}</domain>"; echo ;;
   virsh*domblklist*) printf ' Target   Source\n-------\n vda      %s\n sda      -\n' "$PWD/$([ "$4" = 100 ] && echo disk.0 || echo other-device)" ;;
   virsh*qemu-agent-command*)
     said=$(agent "$4" "$(jq -r '.execute | ltrimstr("guest-fsfreeze-")' <<<"${!#}")") || exit
@@ -157,6 +159,25 @@ on_both() { # function
   echo frozen >state
   gives thaw 1 frozen
   gives thaw 0 frozen
+}
+
+@test "the definition is that of the virtual machine with the volumes, whether it runs or not" {
+  printf '%s\n' 'lock: backup' 'parent: old' 'name: $(touch run)' '[old]' 'memory: 1' >>pve/qemu-server/100.conf
+  for where in node1 elsewhere; do
+    echo $where >runs-on
+    PVE_DIR=$PWD/no-proxmox hook definition
+    assert_equal "$status $output" '0 <domain>100</domain>'
+    PVE_DIR=$PWD/pve hook definition
+    assert_equal "$status $output" $'0 scsi0: fast:vm-100-disk-0-sp-a.b.c.raw,discard=on\nname: $(touch run)'
+  done
+  [ ! -e run ]
+  [ ! -s asked ]
+  PVE_DIR=$PWD/pve hook definition detached
+  assert_equal "$status $output" '0 '
+  cp pve/qemu-server/{100,102}.conf
+  PVE_DIR=$PWD/pve hook definition
+  assert_failure 1
+  assert_output --partial 'several virtual machines'
 }
 
 @test "a host takes only requests about volumes" {

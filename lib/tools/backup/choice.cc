@@ -43,6 +43,10 @@ std::string volume_of(const stores::StoredSnapshot& snapshot) {
   return name.empty() ? "~" + care::volume_id_of(snapshot.row()) : name;
 }
 
+bool is_of_definition(const stores::Chain& chain) {
+  return care::is_definition(chain.back().row());
+}
+
 std::string tags_text(std::span<const stores::StoredSnapshot> snapshots) {
   std::set<std::string> tags;
   for (const stores::StoredSnapshot& snapshot : snapshots)

@@ -7,6 +7,7 @@ namespace sp::backup {
 
 // It has no '/', and does not begin with a dot.
 std::string volume_of(const stores::StoredSnapshot& snapshot);
+bool is_of_definition(const stores::Chain& chain);  // and of no disk
 // What users and clouds have put on the volumes: "NAME=VALUE,...".
 std::string tags_text(std::span<const stores::StoredSnapshot> snapshots);
 std::string unfrozen_reason_of(const stores::StoredPoint& point);  // as care::unfrozen_reason_of()

@@ -29,6 +29,8 @@ Status status(cli::Remote& remote, const Values& values);
 Status list(cli::Remote& remote, const Values& values);
 Status fetch(cli::Remote& remote, const Values& values);
 Status extract(cli::Remote& remote, const Values& values);
+// verbs_definition.cc
+Status definition(cli::Remote& remote, const Values& values);
 // verbs_open_linux.cc
 Status check_open_words(const Values& values);
 Status open(cli::Remote& remote, const Values& values);

@@ -64,6 +64,7 @@ Status serve(Session& session, const stores::StoredPoint& point, const Values& v
              const cli::OutputOptions& output) {
   io::Host& host = session.host();
   SP_TRY(auto chains, session.wait(get_chains(*point.index, point.name.id)));
+  std::erase_if(chains, is_of_definition);
   SP_TRY(const auto cache, cache_for(chains, values));
   stores::PartSource source(host.reactor, *point.index, *cache);
   attach::NbdServer server(host);

@@ -29,6 +29,7 @@ void add_listed(cli::Table& table, const std::string& store, const StoredPoint& 
   stores::Names volumes;
   uint64_t size_bytes = 0;
   for (const stores::StoredSnapshot& snapshot : point.file.snapshots) {
+    if (care::is_definition(snapshot.row())) continue;
     volumes.push_back(volume_of(snapshot));
     size_bytes += snapshot.size_bytes;
   }
@@ -49,7 +50,8 @@ void add_unreadable(cli::Table& table, const std::string& store,
 // Damage or an archived object in one volume does not cost the others.
 Status write_images(Session& session, const StoredPoint& point, const Values& values,
                     cli::Table& table) {
-  SP_TRY(const auto chains, session.wait(get_chains(*point.index, point.name.id)));
+  SP_TRY(auto chains, session.wait(get_chains(*point.index, point.name.id)));
+  std::erase_if(chains, is_of_definition);
   SP_CHECK(os::make_folder(values.directory));
   std::deque<ImageFile> images;
   for (const stores::Chain& chain : chains) {

@@ -96,10 +96,13 @@ Status add_missing_targets(Cluster& cluster, const care::Config& config,
     if (!policy.tier.empty() && std::ranges::none_of(templates.elements(), is_tier))
       warnings.push_back(fmt::format("policy {} moves points to {}, which is no template yet", name,
                                      care::in_quotes(policy.tier)));
-    if (policy.freeze.empty()) continue;
-    if (const auto path = GuardedHooks(cluster.remote()).find(policy.freeze); !path.ok())
-      warnings.push_back(fmt::format("policy {}: its freeze hook {}: each management node needs it",
-                                     name, path.error().message()));
+    for (const auto& [kind, hook] :
+         {std::pair{"freeze", policy.freeze}, std::pair{"definition", policy.definition}}) {
+      if (hook.empty()) continue;
+      if (const auto path = GuardedHooks(cluster.remote()).find(hook); !path.ok())
+        warnings.push_back(fmt::format("policy {}: its {} hook {}: each management node needs it",
+                                       name, kind, path.error().message()));
+    }
   }
   return {};
 }

@@ -15,6 +15,7 @@ class GuardedHooks final : public keeper::Hooks {
   explicit GuardedHooks(cli::Remote& remote) : remote_(remote) {}
   // The path of a hook. Code::not_found: it cannot be run.
   Result<std::string> find(const std::string& name);
+  std::vector<std::string> environment_for(const care::Entity& entity) const;  // after find()
   Result<std::unique_ptr<keeper::Freeze>> begin(const keeper::HookJob& job) override;
 
  private:

@@ -207,15 +207,20 @@ Result<std::string> GuardedHooks::find(const std::string& name) {
   return Error(Code::not_found, fmt::format("cannot be run: {} is no executable file", path));
 }
 
+std::vector<std::string> GuardedHooks::environment_for(const care::Entity& entity) const {
+  std::vector<std::string> environment{"SP_CONFIG=" + config_path_, "SP_VC_ENTITY=" + entity.name};
+  if (!node_.empty()) environment.push_back("SP_NODE=" + node_);
+  return environment;
+}
+
 Result<std::unique_ptr<keeper::Freeze>> GuardedHooks::begin(const keeper::HookJob& job) {
   SP_TRY(const std::string path, find(job.hook));
   Guard guard{path,
               {},
-              {"SP_CONFIG=" + config_path_, "SP_VC_ENTITY=" + job.entity->name},
+              environment_for(*job.entity),
               std::chrono::seconds(job.timeout_s),
               job.wants_point,
               crc64(as_bytes(config_path_ + "\n" + job.entity->name))};
-  if (!node_.empty()) guard.environment.push_back("SP_NODE=" + node_);
   for (const care::Row& volume : job.entity->volumes)
     guard.volumes.push_back(care::shown_volume(volume));
   return start_guard(guard);

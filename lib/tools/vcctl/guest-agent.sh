@@ -1,6 +1,7 @@
 #!/bin/bash
-# The freeze hook for the QEMU guest agent, under libvirt and Proxmox VE. sp-vcctl(8)
+# The freeze hook and the definition hook for libvirt and Proxmox VE. sp-vcctl(8)
 #   guest-agent.sh freeze|thaw VOLUME...  on a management node: asks the hosts that have the volumes
+#   guest-agent.sh definition VOLUME...   likewise; prints nothing if no host has the volumes
 #   guest-agent.sh host                   on such a host: reads the request from standard input
 # The virtual machine is found by its volumes, because tenants choose the tags.
 # A host thaws only a freeze of which it has a record, and so never that of another tool.
@@ -21,6 +22,7 @@ fail() {
 pve=${PVE_DIR:-/etc/pve}
 records=${SP_GUEST_RECORDS:-/run/sp-guest-agent}
 limit_s=${SP_GUEST_LIMIT:-120}
+also=''
 
 is_proxmox() { [ -d "$pve/qemu-server" ]; }
 
@@ -51,7 +53,8 @@ is_running() { # virtual machine
   fi
 }
 
-# Both print the virtual machines that have one of the volumes. libvirt has only running ones.
+# Both print the virtual machines that have one of the volumes. libvirt has only running ones,
+# unless `also` is --all.
 proxmox_guests() { # global id...
   local file disks id ids=() paths
   paths=$(paths_of "$@")
@@ -68,7 +71,7 @@ libvirt_guests() { # global id...
   local guests guest disks paths
   paths=$(paths_of "$@")
   [ -n "$paths" ] || fail "none of the volumes has a device or a socket on this host"
-  guests=$(virsh -c qemu:///system list --uuid) || fail "libvirt does not answer"
+  guests=$(virsh -c qemu:///system list --uuid ${also:+"$also"}) || fail "libvirt does not answer"
   for guest in $guests; do
     if ! disks=$(virsh -c qemu:///system domblklist "$guest"); then
       ! is_running "$guest" || fail "libvirt does not list the disks of $guest"
@@ -194,6 +197,24 @@ take_over_here() { # global id...
   thaw_here
 }
 
+definition_here() { # global id...
+  find_guest "$@"
+  if [ -z "$guest" ] && is_proxmox; then
+    guest=$(proxmox_guests "$@")
+  elif [ -z "$guest" ]; then
+    guest=$(also=--all libvirt_guests "$@")
+  fi
+  [ -n "$guest" ] || return 0
+  [[ $guest != *$'\n'* ]] || fail "several virtual machines use the volumes: ${guest//$'\n'/ }"
+  if is_proxmox; then
+    # Snapshots of Proxmox, a saved memory and a running task are not part of a recovery point.
+    sed -E '/^\[/,$d; /^(lock|parent|vmstate|running[a-z-]*):/d' "$pve/qemu-server/$guest.conf"
+  else
+    # Without its password, the console of the restored virtual machine would be open.
+    virsh -c qemu:///system dumpxml --inactive --security-info "$guest"
+  fi
+}
+
 serve() {
   local request id
   mapfile -t -n 1026 request
@@ -208,6 +229,7 @@ serve() {
   case ${request[0]} in
     freeze) freeze_here "${request[@]:2}" ;;
     thaw) thaw_here ;;
+    definition) definition_here "${request[@]:2}" ;;
     take-over) take_over_here "${request[@]:2}" ;;
     *) fail "'${request[0]}' is no request: install the same version of sp on all computers" ;;
   esac
@@ -279,10 +301,22 @@ thaw() { # volume...
   rm -f "$asked" "$asked.left"
 }
 
+# During a migration two hosts have the volumes.
+definition() { # volume...
+  local hosts host text
+  hosts=$(hosts_of "$@")
+  while read -r host && [ -n "$host" ]; do
+    text=$(ask_host definition "$host")
+    [ -n "$text" ] || continue
+    printf '%s\n' "$text"
+    return 0
+  done <<<"$hosts"
+}
+
 case ${1:-}:$# in
   host:1) serve ;;
-  freeze:1 | thaw:1) fail "name the volumes" ;;
-  freeze:* | thaw:*)
+  freeze:1 | thaw:1 | definition:1) fail "name the volumes" ;;
+  freeze:* | thaw:* | definition:*)
     key=$(sha256sum <<<"${SP_VC_ENTITY:-${*:2}}")
     key=${key%% *}
     folder=${TMPDIR:-/tmp}/sp-guest-agent.$UID
@@ -291,5 +325,5 @@ case ${1:-}:$# in
     asked=$folder/$key
     "$@"
     ;;
-  *) fail "say freeze or thaw, and the volumes; see sp-vcctl(8)" ;;
+  *) fail "say freeze, thaw or definition, and the volumes; see sp-vcctl(8)" ;;
 esac

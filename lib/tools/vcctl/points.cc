@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 
+#include "backup/volumecare/definition.h"
 #include "backup/volumecare/freezing.h"
 #include "backup/volumecare/lookup.h"
 #include "backup/volumecare/restore.h"
@@ -15,7 +16,7 @@
 #include "backup/volumecare/times.h"
 #include "platform/base/limits.h"
 #include "platform/base/reason.h"
-#include "tools/vcctl/guarded_hooks.h"
+#include "tools/vcctl/definition_hooks.h"
 #include "tools/vcctl/verbs.h"
 
 namespace sp::vcctl {
@@ -151,6 +152,27 @@ Result<care::Take> take_frozen(Cluster& cluster, const Chosen& chosen, const car
   return taken;
 }
 
+// Under the lock, or a run would delete a new volume before it has its definition.
+Status renew_definition(Cluster& cluster, Chosen& chosen, care::Tags& more, Status& trouble) {
+  GuardedHooks hooks(cluster.remote());
+  return cluster.locked([&]() -> Status {
+    auto renewed = keeper::renew_definitions(cluster.session(), cluster, definition_hooks(hooks),
+                                             chosen.view.estate, {chosen.alive});
+    SP_TRY(const keeper::Undefined undefined, renewed.take());
+    more.merge(keeper::undefined_tags(undefined, *chosen.alive));
+    if (!undefined.empty())
+      trouble = Error(Code::transient,
+                      chosen.shown + ": " + care::undefined_text(undefined.begin()->second));
+    return {};
+  });
+}
+
+void mention_definition(const Values& v, const Chosen& chosen, const std::string& options) {
+  if (v.dry_run || chosen.point->definition() == nullptr) return;
+  warn(fmt::format("this prints the definition with these disks: sp-vcctl definition {} {}{}",
+                   v.entity, chosen.point->slot, options));
+}
+
 Status check_forgettable(const Chosen& chosen, const care::Point& point) {
   const auto refuse = [&](const std::string& why) {
     return Error(Code::refused, fmt::format("point {} {}; nothing was deleted",
@@ -158,7 +180,7 @@ Status check_forgettable(const Chosen& chosen, const care::Point& point) {
   };
   const care::Estate& estate = chosen.view.estate;
   if (care::names_a_volume(chosen.called) && care::is_instance(estate, point.entity) &&
-      point.snapshots.size() > 1)
+      point.disks().size() > 1)
     return refuse(fmt::format("has other volumes too: name {} to delete all of it", point.entity));
   if (point.locked_s() > 0)
     return refuse(fmt::format("is locked for {} more", care::age_text(point.locked_s())));
@@ -174,7 +196,7 @@ Status check_all_deleted(Cluster& cluster, const Chosen& chosen,
                          const std::vector<const care::Point*>& points) {
   std::set<std::string_view> checked;
   for (const care::Point* const point : points) {
-    for (const care::Row& snapshot : point->snapshots) {
+    for (const care::Row& snapshot : point->disks()) {
       if (!checked.insert(snapshot.tag(care::tag::volume)).second) continue;
       SP_TRY(const auto volume,
              keeper::living_volume_of(cluster, &chosen.view.estate, snapshot).take());
@@ -226,12 +248,17 @@ Status forget_points(Cluster& cluster, const Values& v) {
 bool wants_json(Cluster& cluster) { return cluster.remote().output.format == cli::Format::json; }
 void warn(const std::string& text) { fmt::print(stderr, "sp-vcctl: {}\n", text); }
 
+std::string clone_name_of(const care::Row& snapshot, const std::string& suffix) {
+  const std::string name = care::volume_name_of(snapshot);
+  return (name.empty() ? std::string(snapshot.tag(care::tag::volume)) : name) + suffix;
+}
+
 Status take(Cluster& cluster, const Values& v) {
   care::Tags more;
   if (!v.reason.empty()) {
     SP_TRY(more[care::tag::hold], hold_tag(v.reason));
   }
-  SP_TRY(const Chosen chosen, choose(cluster, v, false));
+  SP_TRY(Chosen chosen, choose(cluster, v, false));
   if (chosen.alive == nullptr) return Error(Code::not_found, chosen.shown + " has no volume here");
   if (!chosen.alive->problem.empty())
     return Error(Code::transient, chosen.shown + ": " + chosen.alive->problem);
@@ -239,6 +266,8 @@ Status take(Cluster& cluster, const Values& v) {
   const care::Policy* const policy = chosen.view.estate.policy_of(*chosen.alive);
   care::Take taken;
   Status hook_trouble;
+  if (!v.dry_run && keeper::wants_definition(chosen.view.estate, *chosen.alive))
+    SP_CHECK(renew_definition(cluster, chosen, more, hook_trouble));
   if (v.dry_run) {
     taken = care::take_of(chosen.view.estate, *chosen.alive, care::second_label(now_s), now_s);
   } else if (policy != nullptr && !policy->freeze.empty()) {
@@ -270,6 +299,7 @@ Status revert(Cluster& cluster, const Values& v) {
     names.insert(names.end(), done.missing.begin(), done.missing.end());
     tell(cluster, v, chosen,
          {"is back", chosen.point->time_s, chosen.point->slot, names, done.before, done.created});
+    if (!done.created.empty()) mention_definition(v, chosen, "");
     return {};
   };
   return locked_or(cluster, v, work, [] { return needs_admin("revert a machine to"); });
@@ -288,10 +318,7 @@ Status clone(Cluster& cluster, const Values& v) {
   SP_TRY(const care::PointPart part,
          care::find_part(chosen.view.estate, chosen.entity, point, v.entity));
   for (const care::Row* const one : part.snapshots) {
-    const care::Row& snapshot = *one;
-    const std::string name = care::volume_name_of(snapshot);
-    told.names.push_back((name.empty() ? std::string(snapshot.tag(care::tag::volume)) : name) +
-                         v.suffix);
+    told.names.push_back(clone_name_of(*one, v.suffix));
     SP_CHECK(cli::checked_name(api::NameKind::volume, told.names.back()));
     SP_TRY(const keeper::View namesakes, cluster.look_at(told.names.back()));
     SP_CHECK(keeper::check_name_free(namesakes.estate, told.names.back(), "give another --suffix"));
@@ -313,6 +340,7 @@ Status clone(Cluster& cluster, const Values& v) {
     return made.error();
   }
   tell(cluster, v, chosen, told);
+  mention_definition(v, chosen, " --clone --suffix=" + v.suffix);
   return {};
 }
 

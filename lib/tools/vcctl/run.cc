@@ -8,7 +8,7 @@
 #include "backup/volumecare/lookup.h"
 #include "backup/volumecare/times.h"
 #include "platform/base/limits.h"
-#include "tools/vcctl/guarded_hooks.h"
+#include "tools/vcctl/definition_hooks.h"
 #include "tools/vcctl/verbs.h"
 
 namespace sp::vcctl {
@@ -39,7 +39,9 @@ Result<keeper::Report> foreseen(Cluster& cluster, const Values& v) {
 
 Result<keeper::Report> done_now(Cluster& cluster, const Values& v) {
   GuardedHooks hooks(cluster.remote());
-  return keeper::run_policies(cluster, cluster, {cluster.remote().timeout, v.yes, &hooks}).take();
+  const keeper::RunOptions options{cluster.remote().timeout, v.yes, &hooks,
+                                   definition_hooks(hooks)};
+  return keeper::run_policies(cluster, cluster, options).take();
 }
 
 void put_actions(api::Json& json, const char* name,

@@ -41,7 +41,7 @@ void put_entry(api::Json& json, const keeper::View& view, const care::KeptPoint&
   json.key("entity_id").begin_object().put("name", point.entity).end_object();
   json.key("extra_info").begin_object().key("sp").begin_object().key("map").begin_object();
   std::set<std::string_view> keys;
-  for (const care::Row& snapshot : point.snapshots) {
+  for (const care::Row& snapshot : point.disks()) {
     std::string_view key = snapshot.tag(view.estate.config.id_tag);
     if (key.empty() || !keys.insert(key).second) key = snapshot.tag(care::tag::volume);
     // By its id at home both sites know it.
@@ -55,6 +55,7 @@ void put_entry(api::Json& json, const keeper::View& view, const care::KeptPoint&
   json.put("kept", at != nullptr ? "" : care::why_text(kept.why));
   json.put("hold", at != nullptr ? "" : care::reason_of(point));
   json.key("lockedFor").number(at != nullptr ? int64_t{0} : point.locked_s());
+  json.put_boolean("hasDefinition", point.definition() != nullptr);
   json.put("unfrozen", care::unfrozen_reason_of(point));
   json.put("tier", at != nullptr ? "" : tier_of(point)).end_object();
 }
@@ -120,24 +121,26 @@ cli::Table table_of_points(const keeper::View& view, const care::Standing& stand
                     {"machine", "MACHINE"},
                     {"tier", "TIER"},
                     {"freeze", "FREEZE"},
-                    {"locked", "LOCKED"}});
+                    {"locked", "LOCKED"},
+                    {"definition", "DEFINITION"}});
   for (const care::KeptPoint& kept : standing.points) {
     const care::Point& point = *kept.point;
+    const size_t others = point.snapshots.size() - point.disks().size();
     std::string sites;
     for (const auto& [name, delay_s] : view.estate.delays_s)
       if (point.is_at(name)) sites += (sites.empty() ? "" : ",") + name;
-    table.add({care::time_text(point.time_s), point.slot,
-               care::age_text(view.now.host_s - point.time_s),
-               fmt::format("{}/{}", point.snapshots.size(), point.of),
-               point.site.empty() ? "-" : point.site, sites.empty() ? "-" : sites,
-               std::string(kept.why == care::Why::none ? "-" : care::why_text(kept.why)),
-               care::reason_of(point),
-               point.earlier                     ? "earlier"
-               : point.entity != standing.entity ? point.entity
-                                                 : "-",
-               tier_of(point).empty() ? "-" : tier_of(point),
-               care::unfrozen_reason_of(point).empty() ? "-" : "failed",
-               point.locked_s() > 0 ? care::age_text(point.locked_s()) : "-"});
+    table.add(
+        {care::time_text(point.time_s), point.slot, care::age_text(view.now.host_s - point.time_s),
+         fmt::format("{}/{}", point.disks().size(), std::max<size_t>(point.of, others) - others),
+         point.site.empty() ? "-" : point.site, sites.empty() ? "-" : sites,
+         std::string(kept.why == care::Why::none ? "-" : care::why_text(kept.why)),
+         care::reason_of(point),
+         point.earlier                     ? "earlier"
+         : point.entity != standing.entity ? point.entity
+                                           : "-",
+         tier_of(point).empty() ? "-" : tier_of(point),
+         care::unfrozen_reason_of(point).empty() ? "-" : "failed",
+         point.locked_s() > 0 ? care::age_text(point.locked_s()) : "-", others != 0 ? "yes" : "-"});
   }
   return table;
 }

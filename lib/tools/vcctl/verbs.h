@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "api/calls/definitions.h"
 #include "tools/vcctl/cluster.h"
 
 namespace sp::vcctl {
@@ -15,6 +16,7 @@ struct Values {
   bool no_undo = false;  // of `revert`
   std::string tenant;    // of `clone`
   bool no_tenant = false;
+  bool of_clone = false, original = false;  // of `definition`
   std::optional<uint64_t> if_version, days;
   bool dry_run = false, yes = false, force = false, if_active = false;
 };
@@ -31,9 +33,13 @@ Status release(Cluster& cluster, const Values& values);
 Status revert(Cluster& cluster, const Values& values);
 Status forget(Cluster& cluster, const Values& values);
 Status clone(Cluster& cluster, const Values& values);
+Status definition(Cluster& cluster, const Values& values);
 Status end(Cluster& cluster, const Values& values);
 
 Result<bool> is_active_here(Cluster& cluster);  // the management service of this node
+std::string clone_name_of(const care::Row& snapshot, const std::string& suffix);
+void print_definition(const cli::OutputOptions& output, const std::string& entity,
+                      const std::string& slot, const api::Definition& definition);
 bool wants_json(Cluster& cluster);
 void warn(const std::string& text);  // to standard error
 
