@@ -197,23 +197,39 @@ sp-backup run 2>/dev/null
 sp-backup verify >verify.log
 same "$(grep -c vmid=17 verify.log)" 3 "the points that are left"
 sp-check sites
-follow sp-backup.8 EXAMPLES 1 >example.log
+follow sp-backup.8 'Backing up at once' 1 >example.log
 
 echo "a deleted machine, by the manual"
 for volume in root data; do sp-volume delete $volume --yes >/dev/null; done
 follow sp-backup.8 'Restoring a virtual machine' 1 >restore.log
 sp-volume export data | cmp - data
 
+echo "the point gets a definition"
+. "$root/tests/system/definition_steps.sh"
+disk_paths() { sp-volume list --json | jq -r 'sort_by(.name)[] | select(.tags.vmid == "17") | "/dev/storpool-byid/" + .globalId'; }
+refused 3 'has no definition' sp-backup definition vault vmid=17 latest
+sp-vcctl config show | sed '/^every/a definition = define' | sp-vcctl config set - >/dev/null 2>&1
+defined=$(disk_paths)
+for text in "$(seq 5000)" "$defined"; do
+  add_definition_hook "$dir/cluster" "$text"
+  kind_of_upload=$(upload vmid=17)
+  same "$(sp-backup definition vault vmid=17 latest)" "$text" "the definition in the store"
+done
+same "$kind_of_upload $(rows sp-backup list vault vmid=17 | tail -n 1 | cut -f10 | tr , '\n' | sort | xargs)" "increment data root"
+
 echo "the cluster is destroyed: images, and a new cluster, by the manual"
 cluster down >/dev/null
 follow sp-recovery.7 'Only backups are left' 2 >images.log
 for volume in root data; do cmp $volume images/$volume.raw; done
+same "$(cd images && echo *)" "data.raw root.raw" "the images"
+same "$(sp-backup --rclone-config rclone.conf definition safe: vmid=17 latest)" "$defined" "the definition without a cluster"
 new_cluster
 follow sp-recovery.7 'Only backups are left' 1
 for volume in root data; do
   sp-volume export $volume | cmp - $volume
   same "$(sp-volume show $volume --json | jq -c '.[0] | [.tenant, .tags.vmid, .iops]')" '["acme","17",50000]' "the restored $volume"
 done
+same "$(sp-vcctl definition vmid=17 vault:latest)" "$(disk_paths)" "the definition with the restored disks"
 
 echo "two clusters in one store, over SFTP"
 follow sp-backup.8 'Setting up' 2 >again.log

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # care_freeze_test.sh: the freeze hooks of policies, with real processes: hooks that fail and hang, and runs that are killed while a machine is frozen.
-# Also the policies of sp-kubernetes(7).
+# Also the policies of sp-kubernetes(7), and definitions.
 # shellcheck disable=SC1091,SC2154,SC2016 # what one_cluster.sh sets; conditions for wait_for
 set -euo pipefail
 . "$(dirname "$0")/one_cluster.sh"
@@ -164,4 +164,60 @@ sp-vcctl run >/dev/null 2>&1 || true
 same "$(rows sp-vcctl plan z --days 20 | cut -f6) $(rows sp-vcctl plan z --days 40 | cut -f6)" "1 0" "snapshots of a deleted claim after 20 and 40 days"
 { example 2 && sp-vcctl config show; } | sp-vcctl config set - >/dev/null 2>&1
 same "$(sp-vcctl take csi-namespace=shop --json | jq '.names | length')" 2 "snapshots in a point of a namespace"
+
+# --- definitions: of a tenant at its quota, with a freeze hook, on a lower tier and under a lock ---
+. "$root/tests/system/definition_steps.sh"
+defining() { printf '[policy:d]\nevery = 1h\nlast = 50\ndefinition = define\n%b\n' "$1" | sp-vcctl config set - >/dev/null 2>&1; }
+id_of() { sp-volume show "$1" --json | jq -r '.[0].globalId'; }
+text_for() { printf '<disk dev="/dev/storpool-byid/%s"/> /dev/storpool/%s $(touch executed) passwd=Geheimnis\n' "$(id_of "$1")" "$2"; }
+defines() { same "$(sp-vcctl definition vmid=9 "${@:3}" 2>errors)" "$(text_for "$1" "$2")" "the definition of ${*:3}"; }
+taken() { sp-vcctl take vmid=9 --json | jq -r .slot; }
+definition_volumes() { sp-volume list --json | jq 'map(select(.tags["sp-defines"])) | length'; }
+for claim in x y; do sp-volume update $claim --tag vc-policy=no >/dev/null; done
+sp-template create cold --place-all demo >/dev/null
+sp-tenant create acme --max-volumes 2 >/dev/null
+for disk in sys log; do sp-volume create $disk --template demo --size 4M --tag vmid=9 --tag vc-policy=d >/dev/null; done
+sp-tenant assign acme sys log >/dev/null
+add_definition_hook "$dir/cluster" "$(text_for sys log)"
+defining 'freeze = agent'
+expect 0 sp-vcctl run
+defines sys log latest
+first=$(rows sp-vcctl status vmid=9 | cut -f2)
+same "$(rows sp-vcctl status vmid=9 | cut -f4,13 | xargs) $(grep -c '^vmid=9 freeze [a-z]* [a-z]* 0$' calls)" "2/2 yes 1" "the point"
+! grep -rqa Geheimnis cluster/log cluster/state* || fail "the definition is in a log or in the agreed state"
+
+for trouble in '!exit 3:failed with 3' '!yes:has printed more than' $'\e[2J:without control characters'; do
+  echo "${trouble%:*}" >cluster/freeze/definition
+  expect 4 sp-vcctl take vmid=9
+  says "${trouble#*:}"
+done
+care_warns "lacks the present definition" || fail "sp-check does not warn"
+defines sys log latest
+: >cluster/freeze/definition
+expect 0 sp-vcctl take vmid=9
+! care_warns "lacks the present definition" || fail "the warning stays"
+
+expect 3 sp-vcctl definition vmid=9 latest --clone
+expect 0 sp-vcctl clone vmid=9 latest --no-tenant
+defines sys-clone log-clone latest --clone
+defining 'tier = cold\ntier-after = 0'
+expect 0 sp-vcctl tier
+same "$(sp-snap list --json | jq -r --arg slot "$first" 'map(select(.tags["vc-slot"] == $slot and .tags.vmid == "9").templateName) | join(" ")')" "cold cold cold"
+defines sys log "$first"
+
+# The machine is deleted, and is off after its restore.
+original=$(text_for sys log)
+for disk in sys log; do sp-volume delete $disk --yes --now >/dev/null; done
+expect 0 sp-vcctl run
+same "$(definition_volumes)" 0 "volumes of definitions without a machine"
+expect 3 sp-vcctl definition vmid=9 latest
+same "$(sp-vcctl definition vmid=9 latest --original)" "$original"
+expect 0 sp-vcctl revert vmid=9 latest --yes
+says "sp-vcctl definition vmid=9"
+defining 'locked = 2h'
+defines sys log "$(taken)"
+locked=$(sp-snap list --json | jq -r 'map(select(.tags["vc-volume"] // "" | endswith(".definition"))) | max_by(.visibleVolumeId).name')
+! sp-snap delete "$locked" --yes 2>errors || fail "the definition of a locked point is deleted"
+says "is locked"
+[ ! -e executed ] || fail "a definition was executed"
 echo "care_freeze_test: ok"

@@ -214,4 +214,20 @@ paste_text 4M
 shows 'text("dialog code").startsWith("sp-volume create") && !text("dialog").includes("Asking")'
 click '#send'
 shows 'text("#refusal").includes("exists already in")'
+
+echo "== a definition follows its points to another member and to a site"
+. "$(dirname "$0")/definition_steps.sh"
+for member in 0 1; do set_care $member '[policy:archive]\nevery = 1d\nlast = 100\n[policy:defined]\nevery = 1d\nlast = 100\ndefinition = define\n'; done
+add_definition_hook "$dir/0" /dev/storpool/defined
+add_definition_hook "$dir/1" ''
+at 0 sp-volume --in demo create defined --size 4M --template demo --tag vmid=30 --tag vc-policy=defined >/dev/null
+take 0 vmid=30
+at 0 sp-volume move defined --to m1 --wait >/dev/null
+same "$(at 1 sp-vcctl definition vmid=30 latest)" /dev/storpool/defined
+take 1 vmid=30
+at 1 sp-replicate run --entity vmid=30 >/dev/null
+at 2 sp-vcctl clone vmid=30 latest >/dev/null
+same "$(at 2 sp-vcctl definition vmid=30 latest --clone)" /dev/storpool/defined-clone
+at 0 sp-vcctl run >/dev/null 2>&1 || true
+same "$(at 0 sp-volume list --json | jq 'map(select(.tags["sp-defines"])) | length')" 1 "volumes of definitions in the system"
 echo "member_sites_test: passed"

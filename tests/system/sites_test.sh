@@ -189,7 +189,7 @@ same "$(sum theirs)" "$(there sum spare@own)" "what was exported"
 
 # --- the pages, through sshd ---
 start_sshd
-examples() { awk '/^\.Sh/ { on = /EXAMPLES/ } on && /^\.Ed/ { text = 0 } text { gsub(/\\e/, "\\"); print } on && /^\.Bd/ { text = 1 }' "$root/man/$1"; }
+examples() { awk '/^\.S[hs]/ { on = /EXAMPLES|Common tasks/ } on && /^\.Ed/ { text = 0 } text { gsub(/\\e/, "\\"); print } on && /^\.Bd/ { text = 1 }' "$root/man/$1"; }
 sp-volume create web1 --template demo --size 4M --tag vmid=17 --tag vc-policy=gold >/dev/null
 io web1 "write -P 5 0 1M"
 take vmid=17
