@@ -4,8 +4,10 @@
 
 #include <algorithm>
 
+#include "api/calls/workers.h"
 #include "api/request.h"
 #include "platform/base/text.h"
+#include "platform/base/units.h"
 
 namespace sp::mgmt {
 
@@ -23,6 +25,11 @@ constexpr ClusterSetting cluster_settings[] = {{"default-rules", "careful driver
 
 Status check_setting(const std::string& key, const std::string& value) {
   if (value.empty()) return {};
+  if (key.starts_with(api::workers_key(""))) {
+    if (parse_number(value, INT64_MAX).ok()) return {};
+    return Error(Code::invalid, fmt::format("the setting {} is a number, not '{}'",
+                                            key.substr(0, 64), value.substr(0, 64)));
+  }
   std::vector<std::string_view> keys;
   for (const ClusterSetting& setting : cluster_settings) {
     keys.push_back(setting.key);
@@ -33,8 +40,8 @@ Status check_setting(const std::string& key, const std::string& value) {
                                             fmt::join(values, " or "), value.substr(0, 64)));
   }
   return Error(Code::invalid,
-               fmt::format("'{}' is not a setting of {} (there are: {})", key.substr(0, 64),
-                           settings_bucket, fmt::join(keys, ", ")));
+               fmt::format("'{}' is not a setting of {} (there are: {}, {})", key.substr(0, 64),
+                           settings_bucket, fmt::join(keys, ", "), api::workers_key("TENANT")));
 }
 
 const Pairs& pairs_of(const map::Map& map, const std::string& bucket) {

@@ -16,8 +16,10 @@ TEST_CASE("a misspelt setting is refused, and one that is stored already can be 
   CHECK(set("'safeguards':'warn','safegaurds':'warn'") == "invalidParam");
   CHECK(bench.said.find("safeguards, spread-exports") != std::string::npos);
   CHECK(bench.outcome(bench.first, "GET KV/Get/sp-settings/safeguards") != "ok");
-  for (const char* pair : {"'safeguards':'refuse'", "'spread-exports':'off'", "'safegaurds':''",
-                           "'default-template':'t'", "'default-rules':'driver'"})
+  CHECK(set("'workers.k8s':'many'") == "invalidParam");
+  for (const char* pair :
+       {"'safeguards':'refuse'", "'spread-exports':'off'", "'safegaurds':''", "'workers.k8s':'3'",
+        "'default-template':'t'", "'default-rules':'driver'"})
     CHECK_MESSAGE(set(pair) == "ok", pair);
 }
 
