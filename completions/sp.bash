@@ -18,6 +18,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-backup list") printf '%s\n' --help ;;
     "sp-backup fetch") printf '%s\n' '--cluster=ID' --dry-run --full --help '--template=NAME' ;;
     "sp-backup extract") printf '%s\n' '--cluster=ID' --help --skip-damaged ;;
+    "sp-backup definition") printf '%s\n' '--cluster=ID' --help ;;
     "sp-backup open") printf '%s\n' '--cache-dir=PATH' '--cache-size=SIZE' '--cluster=ID' --help ;;
     "sp-balance ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-balance plan") printf '%s\n' --help ;;
@@ -26,7 +27,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-balance status") printf '%s\n' --help --wait ;;
     "sp-beacon ") printf '%s\n' --accept-hardware --bootstrap '--config=PATH' --help '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-bench ") printf '%s\n' '--block=SIZE' '--check=FILE' '--config=PATH' '--depth=N' '--direct-writes=auto|on|off' --exact --force '--format=table|tsv|json' '--from=SIZE' --help '--jobs=N' --json --no-header --no-verify '--node=N' '--operations=N' '--pattern=random|sequential' '--ramp=DURATION' '--range=SIZE' '--reads=N' '--record=FILE' --show-config '--spin=DURATION' '--time=DURATION' '--timeout=DURATION' --verbose --version '--vhost=PATH' --yes ;;
-    "sp-block ") printf '%s\n' '--config=PATH' --help '--node=N' --release --show-config '--spin=DURATION' --verbose --version '--way=ublk|nbd|fuse' ;;
+    "sp-block ") printf '%s\n' '--config=PATH' --help '--node=N' '--pod=FOLDER' --release --show-config '--spin=DURATION' --verbose --version '--way=ublk|nbd|fuse' ;;
     "sp-cert ") printf '%s\n' '--config=PATH' --help '--node=N' --show-config --version ;;
     "sp-cert list") printf '%s\n' --exact '--format=table|tsv|json' --help --json --no-header ;;
     "sp-cert trust") printf '%s\n' --help ;;
@@ -40,8 +41,10 @@ _sp_options() { # command, verb: its options, one a line
     "sp-check sites") printf '%s\n' --help ;;
     "sp-check monitor") printf '%s\n' '--alertmanager=ADDRESS' --help '--vmalert=ADDRESS' ;;
     "sp-compare ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help --json --no-header '--node=N' --show-config '--spin=DURATION' '--timeout=DURATION' --verbose --version ;;
-    "sp-csi ") printf '%s\n' '--config=PATH' --controller --help '--node=N' '--share-addresses=FIRST-LAST/PREFIX' '--share-client=NET' --share-trust-content --show-config '--socket=PATH' --verbose --version ;;
-    "sp-csi manifests") printf '%s\n' '--evictor=URL' --help --no-snapshots '--node-label=KEY' '--policy=NAME' '--registry=PREFIX' '--template=NAME' ;;
+    "sp-csi ") printf '%s\n' '--config=PATH' --controller --evict --help '--node=N' --pod '--share-addresses=FIRST-LAST/PREFIX' '--share-client=NET' --share-trust-content --show-config '--socket=PATH' --verbose --version ;;
+    "sp-csi join-worker") printf '%s\n' --help '--way=ublk|nbd' ;;
+    "sp-csi remove-workers") printf '%s\n' --help ;;
+    "sp-csi manifests") printf '%s\n' '--evictor=URL' --group-snapshots --help --no-snapshots '--node-label=KEY' '--policy=NAME' '--registry=PREFIX' '--template=NAME' ;;
     "sp-disk ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-disk drain") printf '%s\n' --cancel --dry-run --force --help --pause --wait ;;
     "sp-disk healing") printf '%s\n' '--after=DURATION' --dry-run '--heal=on|off' --help '--move-rate=SIZE' '--split=on|off' ;;
@@ -104,6 +107,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-host join") printf '%s\n' --help --replace ;;
     "sp-host invite") printf '%s\n' '--for=DURATION' --help ;;
     "sp-host rotate-key") printf '%s\n' --help ;;
+    "sp-host kubernetes") printf '%s\n' --help --rotate --shares '--template=NAME' '--workers=N' ;;
     "sp-host remove") printf '%s\n' --dry-run --force --help --yes ;;
     "sp-iscsi ") printf '%s\n' '--config=PATH' --help '--home-after=DURATION' '--instance=N' '--node=N' --show-config '--spin=DURATION' --verbose --version ;;
     "sp-kv ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
@@ -189,6 +193,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-setup-plan listed") printf '%s\n' --help ;;
     "sp-setup-plan prove") printf '%s\n' --help ;;
     "sp-setup-plan token") printf '%s\n' --help ;;
+    "sp-setup-plan lines") printf '%s\n' --help ;;
     "sp-share ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
     "sp-share list") printf '%s\n' --help ;;
     "sp-share create") printf '%s\n' '--address=ADDRESS' --any-port '--client=NET' --dry-run '--erase=VOLUME' --exist-ok '--file-system=xfs|ext4' --force --help --no-root-squash --no-wait --own-handles --read-only --trust-content '--volume=VOLUME' ;;
@@ -301,6 +306,7 @@ _sp_options() { # command, verb: its options, one a line
     "sp-vcctl release") printf '%s\n' --dry-run --help ;;
     "sp-vcctl revert") printf '%s\n' --dry-run --help --no-undo --yes ;;
     "sp-vcctl clone") printf '%s\n' --dry-run --help --no-tenant '--suffix=TEXT' '--tenant=NAME' ;;
+    "sp-vcctl definition") printf '%s\n' --clone --help --original '--suffix=TEXT' ;;
     "sp-vcctl forget") printf '%s\n' --dry-run --help --yes ;;
     "sp-vcctl end") printf '%s\n' --dry-run --help --yes ;;
     "sp-volume ") printf '%s\n' '--config=PATH' --exact '--format=table|tsv|json' --help '--in=MEMBER' --json --no-header '--node=N' --show-config '--timeout=DURATION' --version ;;
@@ -330,17 +336,17 @@ _sp_options() { # command, verb: its options, one a line
 _sp_verbs() { # command: its verbs
   case "$1" in
     sp-audit) echo list verify ;;
-    sp-backup) echo store check run status verify prune delete list fetch extract open ;;
+    sp-backup) echo store check run status verify prune delete list fetch extract definition open ;;
     sp-balance) echo plan apply cancel status ;;
     sp-cert) echo list trust authorities scraper ;;
     sp-check) echo cluster node disk care sites monitor ;;
-    sp-csi) echo manifests ;;
+    sp-csi) echo join-worker remove-workers manifests ;;
     sp-disk) echo drain healing list show describe eject retest allow-reads retrim pack journal forget accept-outdated ;;
     sp-dr) echo list show set remove check rpo test failover rejoin switch gate ;;
     sp-drive) echo list show advise serve release reset ;;
     sp-encrypt) echo status start pause resume new-recovery-key set-recovery-key check-recovery-key public-key new-secret rotate-secret adopt erase ;;
     sp-grant) echo list serve prepare ;;
-    sp-host) echo list add room join invite rotate-key remove ;;
+    sp-host) echo list add room join invite rotate-key kubernetes remove ;;
     sp-kv) echo list get set unset create delete ;;
     sp-node) echo list add remove forget-server voting raise-level check-stop maintenance networks drain-network reload jobs keys roles rotate-key revoke invite join ;;
     sp-placement) echo list show add remove rename delete ;;
@@ -348,7 +354,7 @@ _sp_verbs() { # command: its verbs
     sp-replicate) echo key site run status list verify fetch expire serve authorized-keys receive ;;
     sp-scrub) echo start pause continue status ;;
     sp-security) echo status check settings require allow encrypt-data cipher ;;
-    sp-setup-plan) echo new add replace rejoin remove-disks retire servers node-of managers active users order back level listed prove token ;;
+    sp-setup-plan) echo new add replace rejoin remove-disks retire servers node-of managers active users order back level listed prove token lines ;;
     sp-share) echo list create update move delete ;;
     sp-snap) echo create list space show delete deleted undelete purge rename tag keep rollback clone diff send receive verify ;;
     sp-stat) echo print targets hosts ;;
@@ -360,7 +366,7 @@ _sp_verbs() { # command: its verbs
     sp-token) echo list whoami create update rotate revoke resume ;;
     sp-top) echo volumes disks servers nodes threads ;;
     sp-usage) echo volumes tag tenants templates ;;
-    sp-vcctl) echo config status plan run tier take hold release revert clone forget end ;;
+    sp-vcctl) echo config status plan run tier take hold release revert clone definition forget end ;;
     sp-volume) echo list show status space info create resize move rebase moving rename update freeze delete deleted undelete purge export import sparsify ;;
   esac
 }

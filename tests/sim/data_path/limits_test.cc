@@ -1,6 +1,7 @@
 // Limits of volumes, as their clients keep them.
 #include <doctest/doctest.h>
 
+#include "access/client/servers.h"
 #include "access/client/urgency.h"
 #include "access/client/withdrawal.h"
 #include "cluster/map/limit_rules.h"
