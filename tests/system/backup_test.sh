@@ -197,7 +197,7 @@ sp-backup run 2>/dev/null
 sp-backup verify >verify.log
 same "$(grep -c vmid=17 verify.log)" 3 "the points that are left"
 sp-check sites
-follow sp-backup.8 'Backing up at once' 1 >example.log
+follow sp-backup.8 EXAMPLES 1 >example.log
 
 echo "a deleted machine, by the manual"
 for volume in root data; do sp-volume delete $volume --yes >/dev/null; done

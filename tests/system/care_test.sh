@@ -17,7 +17,7 @@ policies() { printf '[volumecare]\nid_tag = uuid\npace = 1000\n[policy:p]\nevery
 # --- the page ---
 expect 0 sp-vcctl run
 expect 3 sp-vcctl config show
-awk '/^\.S[hs]/ { on = /Common tasks/ } on && /^\.Ed/ { text = 0 } text; on && /^\.Bd/ { text = 1 }' "$root/man/sp-vcctl.8" >replay
+awk '/^\.S[hs]/ { on = /EXAMPLES|Common tasks/ } on && /^\.Ed/ { text = 0 } text; on && /^\.Bd/ { text = 1 }' "$root/man/sp-vcctl.8" >replay
 expect 0 bash -euo pipefail replay
 same "$(rows sp-vcctl status | cut -f1,7 | sort | xargs)" "shop-data-old unprotected shop-root-old unprotected vmid=17 ok" "after the examples"
 

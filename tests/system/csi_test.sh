@@ -336,7 +336,7 @@ change_attributes() {
   put "$dir/dev/k8s-live" oflag=direct
   call controller CreateSnapshot "volume_id: 'k8s-live', name: 'in-demo'"
   refused INVALID 'demo second' modify "iops: '1', template: 'third'"
-  refused INVALID burst modify "burst-iops: '10', template: 'second'"
+  refused INVALID burst modify "'burst-iops': '10', template: 'second'"
   refused INVALID fstype modify "iops: '1', 'csi.storage.k8s.io/fstype': 'xfs'"
   sp-tenant update k8s --set-limits no >/dev/null
   refused INVALID limits modify "iops: '1', template: 'second'"
@@ -347,10 +347,10 @@ change_attributes() {
   call controller ValidateVolumeCapabilities "id: 'k8s-live', capabilities: [${capability[live]}], mutable_parameters: {iops: '1'}"
   same "$(answer .confirmed.mutableParameters)" '{"iops":"1"}' "the confirmed attributes"
 
-  how=twice modify "template: 'second', iops: '2000', bandwidth: '100M', read-iops: '1500', write-iops: '1000', read-bandwidth: '80M', \
-    write-bandwidth: '60M', burst-iops: '4000', burst-bandwidth: '200M', burst-time: '1m', guaranteed-iops: '100'"
+  how=twice modify "template: 'second', iops: '2000', bandwidth: '100M', 'read-iops': '1500', 'write-iops': '1000', 'read-bandwidth': '80M', \
+    'write-bandwidth': '60M', 'burst-iops': '4000', 'burst-bandwidth': '200M', 'burst-time': '1m', 'guaranteed-iops': '100'"
   wait_for 'put "$dir/dev/k8s-live" oflag=direct seek=16 && [ "$(shown live .templateName)" = second ]'
-  modify "read-iops: '0'"
+  modify "'read-iops': '0'"
   same "$(shown live "$limits")" "2000 $((100 * mib)) 0 1000 $((80 * mib)) $((60 * mib)) 4000 $((200 * mib)) 60 100" "the limits"
   dd if="$dir/dev/k8s-live" bs=128k count=1 iflag=direct status=none | cmp - <(cat "$dir/data" "$dir/data")
   call controller CreateSnapshot "volume_id: 'k8s-live', name: 'in-second'"

@@ -131,7 +131,7 @@ Reply existing_member(Context& context, SpSystemAdd request) {
     return nothing_exists;
   const std::string& name = list.at(card.id).name;
   Differences differences;
-  differences.add("its name", name, request.name.value_or(name));
+  differences.add("its name", name, request.name.value_or(card.name));
   if (const map::MemberContact& known = list.at(card.id).contact;
       known.version <= card.contact.version) {
     differences.add("its addresses", known.addresses, card.contact.addresses);

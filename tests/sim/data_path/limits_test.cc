@@ -73,7 +73,8 @@ TEST_CASE("the wait for a limit is counted while it lasts") {
   LimitsRig rig;
   rig.limit(0, 10);
   rig.load(2, 1);
-  CHECK_EQ(rig.ended_in(seconds(3)), 1);
+  rig.world.run_for(milliseconds(100));
+  CHECK_EQ(rig.ended_in(seconds(3)), 0);
   meter::Snapshot seen;
   rig.clients[0].servers->meters().describe(rig.control.map(), seen);
   CHECK_GT(seen.volumes.at(0).figures.limits.waited_ns[map::limit::bytes], 5'000'000'000);

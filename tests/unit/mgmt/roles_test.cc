@@ -197,8 +197,9 @@ TEST_CASE("no answer about a tenant's own volumes names another tenant's") {
     if (call.method != "GET" || call.rule.scope == Scope::cluster) continue;
     size_t answered = 0;
     for (const char* own : {"mine-clone", "mine-shot", "image", "t", "3"}) {
-      const char* const json =
-          call.path == "SpSeries" ? "{'what':'volume.iops','of':'mine-clone'}" : "";
+      const char* json = "";
+      if (call.path == "SpSeries") json = "{'what':'volume.iops','of':'mine-clone'}";
+      if (call.name() == "SpSnapshotRanges") json = "{'start':1099511627776}";  // needs no server
       const Value answer =
           bench.answer(TokenBench::request_of(bench.mine, line_of(call, own), json));
       CHECK_MESSAGE(to_json(answer).find("theirs") == std::string::npos, line_of(call, own));
