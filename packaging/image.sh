@@ -54,7 +54,7 @@ add_files_of_debian() {
     # shellcheck disable=SC2086 # plain paths
     add_licence sp-csi "$owner" ${files_of[$owner]}
   done
-  for owner in "${header_packages[@]}"; do add_licence sp-csi "$owner" "headers of $owner"; done
+  for owner in "${header_packages[@]:?}"; do add_licence sp-csi "$owner" "headers of $owner"; done
 }
 
 pack() { # folder, archive

@@ -19,9 +19,9 @@ for node in 1 2 3; do
 done
 
 load() { # volume, options of fio...: its JSON
-  local way=(--ioengine=nbd "--uri=nbd+unix:///?socket=$work/$1")
-  [ "$1" != device ] || way=(--ioengine=libaio --direct=1 "--filename=$work/dev/device")
-  timeout $((4 * seconds + 60)) fio --output-format=json --thread "${way[@]}" --size=64M --time_based --runtime="$seconds" --bs=4k --iodepth=8 "${@:2}" | sed -n '/^{/,$p'
+  local engine=(--ioengine=nbd "--uri=nbd+unix:///?socket=$work/$1")
+  [ "$1" != device ] || engine=(--ioengine=libaio --direct=1 "--filename=$work/dev/device")
+  timeout $((4 * seconds + 60)) fio --output-format=json --thread "${engine[@]}" --size=64M --time_based --runtime="$seconds" --bs=4k --iodepth=8 "${@:2}" | sed -n '/^{/,$p'
 }
 row() { # name, wanted, measured, percent that it may be off
   awk -v name="$1" -v wanted="$2" -v got="$3" -v off="$4" 'BEGIN { share = 100 * got / wanted; bad = share < 100 - off || share > 100 + off
