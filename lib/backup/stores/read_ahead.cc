@@ -53,8 +53,9 @@ Task<std::string> ReadAhead::get(std::string path) {
     arrived_.clear();
     if (batch.size() > 1) SP_AWAIT_DONE(download(std::move(batch)));
   }
-  auto arrived = arrived_.extract(path);
-  co_return arrived ? std::move(arrived.mapped()) : std::string();
+  std::string content;
+  if (const auto arrived = arrived_.extract(path)) content.swap(arrived.mapped());
+  co_return content;
 }
 
 }  // namespace sp::stores
