@@ -24,7 +24,7 @@ Requires(pre): coreutils, sed
 Requires(post): systemd, coreutils, gawk, grep, sed
 Requires(preun): systemd, coreutils, sed
 Requires(postun): systemd, coreutils
-Recommends: systemd-udev, kmod, openssh-clients, openssh-server, /usr/bin/curl, jq, smartmontools, e2fsprogs
+Recommends: systemd-udev, kmod, openssh-clients, openssh-server, /usr/bin/curl, jq, smartmontools, e2fsprogs, man-db
 Suggests: rclone >= 1.56, keepalived, frr, nfs-ganesha, nfs-ganesha-vfs, xfsprogs, qemu-img, libxml2, iperf3, bash-completion, sp-compat
 
 %description

@@ -6,6 +6,8 @@
 #include <map>
 #include <utility>
 
+#include "platform/base/text.h"
+
 namespace sp::audit {
 
 namespace {
@@ -33,8 +35,7 @@ bool is_part_of_name(std::string_view call) {
 
 bool matches_call(std::string_view name, std::string_view wanted) {
   if (!is_part_of_name(wanted)) return name == wanted;
-  const auto small = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : int{c}; };
-  return !std::ranges::search(name, wanted, {}, small, small).empty();
+  return !wanted.empty() && lower_case(name).find(wanted) != std::string::npos;
 }
 
 }  // namespace

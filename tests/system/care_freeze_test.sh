@@ -193,8 +193,9 @@ for trouble in '!exit 3:failed with 3' '!yes:has printed more than' $'\e[2J:with
 done
 care_warns "lacks the present definition" || fail "sp-check does not warn"
 defines sys log latest
-: >cluster/freeze/definition
+echo >cluster/freeze/definition
 expect 0 sp-vcctl take vmid=9
+defines sys log latest
 ! care_warns "lacks the present definition" || fail "the warning stays"
 
 expect 3 sp-vcctl definition vmid=9 latest --clone

@@ -57,7 +57,7 @@ struct Definer {
 };
 
 void Definer::take_answer(const care::Entity& entity, Result<std::string> answer) {
-  if (answer.ok() && answer->empty()) return;
+  if (answer.ok() && answer->find_first_not_of(" \t\r\n") == std::string::npos) return;
   const Status valid = answer.ok() ? care::check_definition_text(*answer) : Status(answer.error());
   if (valid.ok()) {
     texts[entity.name] = std::move(answer).value();

@@ -52,6 +52,20 @@ Result<std::vector<std::string>> names_of_list(Remote& remote, const std::string
   return names;
 }
 
+Status check_tenant_may_use(const api::Value& tenant, const ChartWish& wish) {
+  std::vector<std::string> names;
+  for (const api::Value& name : tenant["templates"].elements())
+    names.push_back(name.text_or_empty());
+  if (wish.template_name.empty() || names.empty() ||
+      std::ranges::count(names, wish.template_name) != 0)
+    return {};
+  return Error(
+      Code::refused,
+      fmt::format(
+          "tenant '{0}' may not use template '{1}': run 'sp-tenant update {0} --templates {2},{1}'",
+          wish.tenant, wish.template_name, fmt::join(names, ",")));
+}
+
 Status have_chart_tenant(Remote& remote, const ChartWish& wish) {
   SP_TRY(auto templates, names_of_list(remote, "VolumeTemplatesList"));
   const bool is_named = !wish.template_name.empty();
@@ -59,11 +73,20 @@ Status have_chart_tenant(Remote& remote, const ChartWish& wish) {
     return Error(
         Code::not_found,
         fmt::format("template '{}' does not exist; see 'sp-template list'", wish.template_name));
-  SP_TRY(const auto tenants, names_of_list(remote, "SpTenantsList"));
-  if (std::ranges::count(tenants, wish.tenant) != 0) return {};
+  SP_TRY(const api::Value tenants, remote.get("SpTenantsList"));
+  for (const api::Value& tenant : tenants.elements())
+    if (tenant["name"].text_or_empty() == wish.tenant) return check_tenant_may_use(tenant, wish);
+  SP_TRY(const auto tokens, names_of_list(remote, "SpTokensList"));
+  if (std::ranges::count(tokens, wish.tenant + "-chart") != 0)
+    return Error(
+        Code::exists,
+        fmt::format(
+            "token '{}-chart' exists, but its tenant does not: give the tenant another name",
+            wish.tenant));
   if (is_named) templates = {wish.template_name};
   if (templates.size() != 1)
-    return Error(Code::invalid, "--template: name a template of 'sp-template list'");
+    return Error(Code::invalid,
+                 "--template: name the template of 'sp-template list' that the new tenant gets");
   api::SpTenantCreate create{.name = wish.tenant};
   create.settings.prefix = wish.tenant + '-';
   create.settings.may_set_limits = true;
@@ -92,8 +115,12 @@ Result<std::string> chart_token(Remote& remote, const api::SpTokenCreate& create
   if (!created.ok()) return created.error();
   if (has_changed(*created)) return (*created)["token"].text_or_empty();
   if (rotates) {
-    SP_TRY(const auto rotated, remote.call(api::SpTokenRotate{.name = create.name}));
-    return rotated.token;
+    const auto rotated = remote.call(api::SpTokenRotate{.name = create.name});
+    if (rotated.ok()) return rotated->token;
+    if (rotated.error().code() != Code::refused) return rotated.error();
+    return Error(Code::refused, rotated.error().message() +
+                                    ". A chart that has the older secret then creates and attaches "
+                                    "no volumes until 'helm upgrade' gives it a new one");
   }
   fmt::print(stderr,
              "sp-host: token {} exists, and is not printed. An installed chart keeps it; for a new "

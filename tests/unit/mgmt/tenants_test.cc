@@ -16,7 +16,9 @@ TEST_CASE("a misspelt setting is refused, and one that is stored already can be 
   CHECK(set("'safeguards':'warn','safegaurds':'warn'") == "invalidParam");
   CHECK(bench.said.find("safeguards, spread-exports") != std::string::npos);
   CHECK(bench.outcome(bench.first, "GET KV/Get/sp-settings/safeguards") != "ok");
-  CHECK(set("'workers.k8s':'many'") == "invalidParam");
+  bench.tenant("k8s");
+  for (const char* pair : {"'workers.k8s':'many'", "'workers.k9s':'3'", "'default-template':'u'"})
+    CHECK_MESSAGE(set(pair) == "invalidParam", pair);
   for (const char* pair :
        {"'safeguards':'refuse'", "'spread-exports':'off'", "'safegaurds':''", "'workers.k8s':'3'",
         "'default-template':'t'", "'default-rules':'driver'"})
