@@ -126,9 +126,14 @@ check_rights_of_worker() {
   done
 }
 
+# A worker has its images in memory.
+tag_next_image() {
+  on worker1 'ctr="ctr --namespace k8s.io images"; $ctr tag "$($ctr list --quiet | grep ^localhost/sp-csi:)" localhost/sp-csi:next'
+}
+
 check_upgrades() {
   step "an upgrade of the chart"
-  on worker1 'ctr="ctr --namespace k8s.io images"; $ctr tag "$($ctr list --quiet | grep ^localhost/sp-csi:)" localhost/sp-csi:next'
+  tag_next_image
   upgrade_chart --set image.tag=next
   await_driver 1
   logged 'taking over' || fail "the new pod has not taken over"
@@ -177,6 +182,7 @@ check_shutdown() {
 
   step "the worker returns with a new key, as the same host"
   boot_worker worker1 4096
+  tag_next_image
   wait_for 'sleep 1; [ "$(hosts)" = "k8s_worker_worker1 3007 up" ]'
   await_driver 1
   has_files data "$dir/worker1/sums"
