@@ -108,7 +108,7 @@ class DefinitionClient {
 
 Status check_may_transfer(Context& context) {
   if (!context.core().options.claim_instance)
-    return Error(Code::refused, "this management service cannot attach volumes");
+    return error_named(names::not_supported, "this management service cannot attach volumes");
   return context.check_may_wait();
 }
 
