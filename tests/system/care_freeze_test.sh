@@ -215,6 +215,8 @@ expect 3 sp-vcctl definition vmid=9 latest
 same "$(sp-vcctl definition vmid=9 latest --original)" "$original"
 expect 0 sp-vcctl revert vmid=9 latest --yes
 says "sp-vcctl definition vmid=9"
+# No run has given the restored machine its definition yet.
+defines sys log "$(sp-vcctl revert vmid=9 "$first" --yes --json | jq -r .before)"
 defining 'locked = 2h'
 defines sys log "$(taken)"
 locked=$(sp-snap list --json | jq -r 'map(select(.tags["vc-volume"] // "" | endswith(".definition"))) | max_by(.visibleVolumeId).name')

@@ -30,6 +30,31 @@ api::VolumeCreate definition_volume_beside(const care::Row& disk) {
   return create;
 }
 
+const care::Row& oldest_disk_of(const care::Entity& entity) {
+  return *std::ranges::min_element(entity.volumes, {}, &care::Row::serial);
+}
+
+// A new volume counts only when it has its content. A later run deletes one that has not.
+Task<Status> store_definition(Session& session, care::Entity& entity, api::Definition definition) {
+  api::SpDefinitionWrite write{.definition = std::move(definition)};
+  if (entity.definition) {
+    write.volume = "~" + entity.definition->global_id;
+    SP_AWAIT_RETURN(session.change(write));
+  }
+  if (entity.volumes.size() >= care::volumes_per_point_max)
+    co_return Error(Code::refused, "the point has no place for another snapshot");
+  const api::VolumeCreate create = definition_volume_beside(oldest_disk_of(entity));
+  SP_AWAIT(const api::VolumeCreated made, session.client.call(create));
+  write.volume = "~" + made.global_id;
+  SP_AWAIT_CHECK(session.change(write));
+  const Pairs label{{care::tag::machine, care::entity_tag(entity.identity.label)}};
+  SP_AWAIT_CHECK(session.change(tag_volume(made.global_id, label)));
+  entity.definition.emplace().global_id = made.global_id;
+  entity.definition->template_name = oldest_disk_of(entity).template_name;
+  entity.definition->tags.insert(create.tags.begin(), create.tags.end());
+  co_return {};
+}
+
 struct Definer {
   struct Asked {
     const care::Entity* entity;
@@ -40,7 +65,7 @@ struct Definer {
   void begin(const care::Entity& entity);
   void take_answer(const care::Entity& entity, Result<std::string> answer);
   Task<Status> renew(care::Entity& entity);
-  Task<Status> store(care::Entity& entity, care::Row disk);
+  Task<Status> store(care::Entity& entity);
   const std::string& hook_of(const care::Entity& entity) const {
     return estate.policy_of(entity)->definition;
   }
@@ -48,7 +73,7 @@ struct Definer {
   Session& session;
   Process& process;
   const Inquire& inquire;
-  const care::Estate& estate;
+  care::Estate& estate;
   std::list<Asked> asked{};
   std::map<std::string, std::string> texts{};  // by entity
   std::map<std::string, size_t> hangs{};       // by hook
@@ -99,46 +124,22 @@ Task<Status> Definer::ask_hooks(std::vector<const care::Entity*> entities) {
   co_return {};
 }
 
-// A new volume counts only when it has its content. A later run deletes one that has not.
-Task<Status> Definer::store(care::Entity& entity, care::Row disk) {
-  api::SpDefinitionWrite write;
-  if (const auto text = texts.find(entity.name); text != texts.end()) {
-    write.definition = care::definition_of(entity, text->second, process.wall_ms() / 1000);
-  } else {
-    const care::Row* const last =
-        entity.definition ? nullptr : care::last_definition_of(estate, entity);
-    if (last == nullptr) co_return {};
-    const api::SpDefinitionRead read{"~" + last->global_id};
-    SP_AWAIT(write.definition, session.client.call(read));
-  }
-  if (entity.definition) {
-    write.volume = "~" + entity.definition->global_id;
-    SP_AWAIT_RETURN(session.change(write));
-  }
-  if (entity.volumes.size() >= care::volumes_per_point_max)
-    co_return Error(Code::refused, "the point has no place for another snapshot");
-  const api::VolumeCreate create = definition_volume_beside(disk);
-  SP_AWAIT(const api::VolumeCreated made, session.client.call(create));
-  write.volume = "~" + made.global_id;
-  SP_AWAIT_CHECK(session.change(write));
-  const Pairs label{{care::tag::machine, care::entity_tag(entity.identity.label)}};
-  SP_AWAIT_CHECK(session.change(tag_volume(made.global_id, label)));
-  entity.definition.emplace().global_id = made.global_id;
-  entity.definition->template_name = disk.template_name;
-  entity.definition->tags.insert(create.tags.begin(), create.tags.end());
-  co_return {};
+Task<Status> Definer::store(care::Entity& entity) {
+  const auto text = texts.find(entity.name);
+  if (text == texts.end()) return inherit_definition(session, estate, entity);
+  return store_definition(session, entity,
+                          care::definition_of(entity, text->second, process.wall_ms() / 1000));
 }
 
 Task<Status> Definer::renew(care::Entity& entity) {
-  const care::Row disk = *std::ranges::min_element(entity.volumes, {}, &care::Row::serial);
   const std::string home =
-      entity.definition ? entity.definition->template_name : disk.template_name;
+      (entity.definition ? *entity.definition : oldest_disk_of(entity)).template_name;
   if (stuck[home] >= stuck_definitions_max) {
     undefined.try_emplace(entity.name, "it was left out, because those of others cannot be stored");
     co_return {};
   }
   SP_AWAIT_CHECK(session.keep_lock());
-  SP_AWAIT_VALUE(const Status stored, store(entity, disk));
+  SP_AWAIT_VALUE(const Status stored, store(entity));
   if (stored.ok()) co_return {};
   const Code code = stored.error().code();
   if (code == Code::unreachable || code == Code::not_authorised) co_return stored;
@@ -159,6 +160,15 @@ care::Tags undefined_tags(const Undefined& undefined, const care::Entity& entity
   if (const auto why = undefined.find(entity.name); why != undefined.end())
     tags[care::tag::undefined] = care::short_reason_tag(why->second);
   return tags;
+}
+
+Task<Status> inherit_definition(Session& session, care::Estate& estate, care::Entity& entity) {
+  const care::Row* const last =
+      entity.definition ? nullptr : care::last_definition_of(estate, entity);
+  if (last == nullptr) co_return {};
+  const api::SpDefinitionRead read{"~" + last->global_id};
+  SP_AWAIT(api::Definition definition, session.client.call(read));
+  SP_AWAIT_RETURN(store_definition(session, entity, std::move(definition)));
 }
 
 Task<Result<Undefined>> renew_definitions(Session session, Process& process, Inquire inquire,

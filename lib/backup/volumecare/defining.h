@@ -31,6 +31,10 @@ bool wants_definition(const care::Estate& estate, const care::Entity& entity);
 using Undefined = std::map<std::string, std::string>;
 care::Tags undefined_tags(const Undefined& undefined, const care::Entity& entity);
 
+// An entity without a definition gets that of its newest point, if there is one. The caller holds
+// the Lock.
+Task<Status> inherit_definition(Session& session, care::Estate& estate, care::Entity& entity);
+
 // Sets Entity::definition in the estate. All entities want a definition. The caller holds the
 // Lock. An error means that the cluster takes no more requests from this caller.
 Task<Result<Undefined>> renew_definitions(Session session, Process& process, Inquire inquire,

@@ -7,6 +7,7 @@
 
 #include "api/client.h"
 #include "backup/volumecare/coverage.h"
+#include "backup/volumecare/defining.h"
 #include "backup/volumecare/elsewhere.h"
 #include "backup/volumecare/freezing.h"
 #include "backup/volumecare/lookup.h"
@@ -33,6 +34,18 @@ Error with_ways_without_undo(const Error& why) {
                            "present content permanently",
                            why.message()))
       .because(why.reason());
+}
+
+// After a move or a restore, only the points have the definition until the next run. A failure must
+// not keep the machine from being reverted.
+Task<> define_undo_point(Session& session, Chosen& chosen) {
+  care::Estate& estate = chosen.view.estate;
+  if (chosen.alive == nullptr || !wants_definition(estate, *chosen.alive)) co_return;
+  SP_AWAIT_VALUE(const Status inherited,
+                 inherit_definition(session, estate, estate.entities.at(chosen.alive->name)));
+  if (!inherited.ok())
+    session.warn("the point that undoes the revert gets no definition: " +
+                 inherited.error().message());
 }
 
 // All volumes of an entity go back to a point, or none. Each has a tag meanwhile, so that no point
@@ -325,6 +338,7 @@ Task<Result<Reverted>> revert(Session session, Chosen& chosen, bool is_dry_run, 
     session.warn(care::unfrozen_warning(why));
   Reverted done = reverting.plan();
   if (is_dry_run) co_return done;
+  if (keeps_undo) SP_AWAIT_DONE(define_undo_point(session, chosen));
   SP_AWAIT(done.before, reverting.execute());
   done.created = reverting.created();
   co_return done;
