@@ -1,6 +1,5 @@
 // Calls of the key-value store.
 #include "api/calls/buckets.h"
-#include "api/calls/workers.h"
 
 #include <fmt/format.h>
 
@@ -60,20 +59,6 @@ Reply create_with_pairs(Context& context, map::SetBucket set) {
   co_return context.ok();
 }
 
-// A misspelt name would be stored, and have no effect.
-Status check_named_in_setting(const map::Map& map, const std::string& key,
-                              const std::string& value) {
-  const std::string prefix = api::workers_key("");
-  if (value.empty()) return {};
-  if (key == "default-template" && !map.templates.contains(value))
-    return Error(Code::invalid, fmt::format("template '{}' does not exist; see 'sp-template list'",
-                                            value.substr(0, 64)));
-  if (key.starts_with(prefix) && !map.tenants.contains(key.substr(prefix.size())))
-    return Error(Code::invalid, fmt::format("tenant '{}' does not exist; see 'sp-tenant list'",
-                                            key.substr(prefix.size(), 64)));
-  return {};
-}
-
 Reply bucket_set(Context& context, BucketSet request, Fields& faults) {
   const auto bucket = find_bucket(context.map(), request.bucket);
   // So that one command changes a setting.
@@ -92,10 +77,7 @@ Reply bucket_set(Context& context, BucketSet request, Fields& faults) {
       set.set.emplace(key, *text), bytes += key.size() + text->size() + 16;
   }
   if (request.bucket == settings_bucket)
-    for (const auto& [key, value] : set.set) {
-      SP_CHECK(check_setting(key, value));
-      SP_CHECK(check_named_in_setting(context.map(), key, value));
-    }
+    for (const auto& [key, value] : set.set) SP_CHECK(check_setting(context.map(), key, value));
   // One change is one entry of the log.
   if (bytes + 1024 > limits::raft_command_bytes_max)
     faults.fault(fmt::format("set: {} bytes in one request, at most {}", bytes,

@@ -23,13 +23,19 @@ constexpr ClusterSetting cluster_settings[] = {{"default-rules", "careful driver
 
 }  // namespace
 
-Status check_setting(const std::string& key, const std::string& value) {
+Status check_setting(const map::Map& map, const std::string& key, const std::string& value) {
   if (value.empty()) return {};
-  if (key.starts_with(api::workers_key(""))) {
-    if (parse_number(value, INT64_MAX).ok()) return {};
-    return Error(Code::invalid, fmt::format("the setting {} is a number, not '{}'",
-                                            key.substr(0, 64), value.substr(0, 64)));
+  if (const std::string prefix = api::workers_key(""); key.starts_with(prefix)) {
+    if (!parse_number(value, INT64_MAX).ok())
+      return Error(Code::invalid, fmt::format("the setting {} is a number, not '{}'",
+                                              key.substr(0, 64), value.substr(0, 64)));
+    if (map.tenants.contains(key.substr(prefix.size()))) return {};
+    return Error(Code::invalid, fmt::format("tenant '{}' does not exist; see 'sp-tenant list'",
+                                            key.substr(prefix.size(), 64)));
   }
+  if (key == "default-template" && !map.templates.contains(value))
+    return Error(Code::invalid, fmt::format("template '{}' does not exist; see 'sp-template list'",
+                                            value.substr(0, 64)));
   std::vector<std::string_view> keys;
   for (const ClusterSetting& setting : cluster_settings) {
     keys.push_back(setting.key);

@@ -18,7 +18,7 @@ const Pairs& pairs_of(const map::Map& map, const std::string& bucket);  // empty
 
 // Code::invalid for a key that is no setting, or a value that this setting does not take. The empty
 // value removes a key, and is always accepted.
-Status check_setting(const std::string& key, const std::string& value);
+Status check_setting(const map::Map& map, const std::string& key, const std::string& value);
 
 // The rules of a request that names none, where sp.toml does not say it. A cluster that
 // began before the drivers' rules has scripts that rely on the careful ones. The bucket says so.
