@@ -101,7 +101,7 @@ bool Peers::ready(LinkId id, const wire::Identity& identity) {
   if (at_home) {
     peer.proved = identity.start_id;
     peer.unanswered.reset();
-  } else if (!is_proved(node, peer, identity.start_id)) {
+  } else if (!is_proved(id, node, identity.start_id)) {
     doubt(id, node, identity.start_id);
     return true;
   }
@@ -267,6 +267,10 @@ void Peers::tick() {
       peer.missed_since.reset();
     else if (!peer.missed_since)
       peer.missed_since = now;
+    if (options_.is_heard(node) || !options_.is_heard(options_.self))
+      peer.down_since.reset();
+    else if (!peer.down_since)
+      peer.down_since = now;
     const bool ours = node > options_.self || now - peer.away_since > dial_back_after;
     if (peer.link == 0 && peer.address && !peer.has_lost_address && ours && now >= peer.dial_at &&
         !is_replaced(peer))

@@ -9,8 +9,10 @@
 // sp.toml or in the agreed map. A node that was copied, with its log and its promises to Raft, is
 // another process at another address, and would vote a second time. So a process that dials us is
 // asked for there, once, and nobody listens to it before. Only when nobody has answered at the
-// address for a while, and the leader does not hear the node either, it may have moved, as when
-// sp.toml was changed elsewhere first. Thread rule: one reactor.
+// address for a while, and a leader has not heard the node for as long, it may have moved, as when
+// sp.toml was changed elsewhere first. A beacon without a leader cannot know that: it may be cut
+// off from the original, and would form a second majority with the copy. It takes only a process
+// that comes from an IP address of the node. Thread rule: one reactor.
 #pragma once
 #include <deque>
 #include <functional>
@@ -101,7 +103,10 @@ class Peers {
     uint64_t start_id = 0;                  // of the process that is connected, or was last
     uint64_t proved = 0;                    // of the one that answered at the address, last
     std::optional<io::Instant> unanswered;  // since when nobody does there
+    std::optional<io::Instant> down_since;  // we follow a leader that does not hear it
     uint32_t dialled = 0;
+    std::string stranger_ip;  // from which a process has dialled us in its name, last
+    io::Instant stranger_seen;
     uint64_t refused = 0;  // start id of the other process, 0: none was seen
     std::string refused_at;
     io::Instant refused_seen;
@@ -119,8 +124,9 @@ class Peers {
   void note_isolation(io::Instant now);
   std::string why_absent(const Peer& peer) const;
   // peers_identity.cc
-  bool is_proved(NodeId node, const Peer& peer, uint64_t start_id) const;
-  bool has_moved(NodeId node, const Peer& peer, uint64_t start_id) const;
+  bool is_proved(LinkId id, NodeId node, uint64_t start_id) const;
+  bool has_moved(LinkId id, NodeId node, uint64_t start_id) const;
+  bool comes_from_node(LinkId id, const Peer& peer) const;
   void doubt(LinkId id, NodeId node, uint64_t start_id);
   void settle(NodeId node);
   void refuse(LinkId id, Unproved& other, Peer& peer);

@@ -8,10 +8,17 @@ namespace sp::beacon {
 namespace {
 constexpr size_t named_max = 6;        // beacons
 constexpr size_t why_bytes_max = 200;  // of one, so that all of it fits in a message
+// Longer than it needs to dial again.
+constexpr auto stranger_named_for = std::chrono::seconds(10);
 }  // namespace
 
 std::string Peers::why_absent(const Peer& peer) const {
   const std::string where = peer.address ? " at " + peer.address->text() : "";
+  if (!peer.stranger_ip.empty() && host_.clock.now() - peer.stranger_seen < stranger_named_for)
+    return fmt::format(
+        "{} does not answer, and one at {} has its number: if the node has moved, correct sp.toml "
+        "here and restart sp-beacon",
+        where, peer.stranger_ip);
   if (peer.why.empty()) return where + " is not connected";
   // The reason may begin with the address.
   const std::string_view why = peer.why;

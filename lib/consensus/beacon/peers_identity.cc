@@ -1,6 +1,8 @@
 // Which process is a node, when two say so: see peers.h.
 #include <algorithm>
+#include <array>
 
+#include "cluster/map/node_addresses.h"
 #include "consensus/beacon/peers.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
@@ -19,26 +21,43 @@ constexpr auto double_shown_for = std::chrono::seconds(5);
 
 }  // namespace
 
+// As when a firewall lets the node dial, and nobody dial it.
+bool Peers::comes_from_node(LinkId id, const Peer& peer) const {
+  const std::string ip = links_.peer(id).host;
+  return std::ranges::any_of(std::array{peer.address, peer.agreed}, [&](const auto& address) {
+    return address && std::ranges::count(map::ips_of(address->host, peer.agreed_others), ip) != 0;
+  });
+}
+
 // One that was seen beside the process at the address is a copy, and has not moved.
-bool Peers::has_moved(NodeId node, const Peer& peer, uint64_t start_id) const {
+bool Peers::has_moved(LinkId id, NodeId node, uint64_t start_id) const {
+  const Peer& peer = peers_.at(node);
   const io::Instant now = host_.clock.now();
+  const auto is_long_ago = [now](const std::optional<io::Instant>& since) {
+    return since && now - *since >= moved_after;
+  };
   // The last process may have been taken as moved, long after the address fell silent.
   const bool is_other = peer.start_id != 0 && peer.start_id != start_id;
   if (is_other && (peer.ready || now - peer.away_since < moved_after)) return false;
-  return peer.refused != start_id && peer.unanswered && now - *peer.unanswered >= moved_after &&
-         !options_.is_heard(node);
+  return peer.refused != start_id && is_long_ago(peer.unanswered) && !options_.is_heard(node) &&
+         (is_long_ago(peer.down_since) || comes_from_node(id, peer));
 }
 
-bool Peers::is_proved(NodeId node, const Peer& peer, uint64_t start_id) const {
+bool Peers::is_proved(LinkId id, NodeId node, uint64_t start_id) const {
+  const Peer& peer = peers_.at(node);
   if (!peer.address || peer.has_lost_address || peer.proved == start_id ||
       SP_PLANTED_BUG(peers_take_any_process))
     return true;
-  return has_moved(node, peer, start_id) && (!peer.ready || peer.start_id == start_id);
+  return has_moved(id, node, start_id) && (!peer.ready || peer.start_id == start_id);
 }
 
 void Peers::doubt(LinkId id, NodeId node, uint64_t start_id) {
   Peer& peer = peers_.at(node);
   Unproved& other = unproved_[id] = {node, start_id, std::nullopt, false, host_.clock.now()};
+  if (!comes_from_node(id, peer)) {
+    peer.stranger_ip = links_.peer(id).host;
+    peer.stranger_seen = other.since;
+  }
   if (peer.ready && peer.refused == start_id) return refuse(id, other, peer);
   const bool asked = std::any_of(by_link_.begin(), by_link_.end(), [&](const auto& link) {
     return link.second == node && !(peer.ready && link.first == peer.link);
@@ -112,7 +131,7 @@ void Peers::look_for_moved() {
   for (auto it = unproved_.begin(); it != unproved_.end();) {
     const auto [id, other] = *it;
     const Peer& peer = peers_.at(other.node);
-    if (peer.ready || !has_moved(other.node, peer, other.start_id)) {
+    if (peer.ready || !has_moved(id, other.node, other.start_id)) {
       ++it;
       continue;
     }

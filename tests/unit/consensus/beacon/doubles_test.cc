@@ -192,6 +192,37 @@ TEST_CASE("beacons that have stood still ask for the original before they take i
   CHECK_FALSE(cluster.run_until([&] { return copy->view().leader != 0; }, 20s));
 }
 
+TEST_CASE("a beacon that is cut off from the leader does not take a copy of it") {
+  Cluster cluster(3);
+  cluster.form();
+  REQUIRE_EQ(cluster.leader(), 1);
+  auto& mgmt = cluster.add_management(3);
+  for (const NodeId node : {1, 2}) {
+    cluster.world.net().set_link(ip_of(node), ip_of(3), false);
+    cluster.world.net().set_link(ip_of(3), ip_of(node), false);
+  }
+  cluster.world.run_for(10s);
+  const auto copy = copy_node_1(cluster);
+  cluster.world.run_for(20s);
+  std::string said;
+  mgmt.member->reports([&said](const Result<std::vector<member::ServiceReport>>& reports) {
+    said = reports.ok() ? "a leader answers" : reports.error().message();
+  });
+  REQUIRE(cluster.run_until([&said] { return !said.empty(); }, 10s));
+  CHECK_MESSAGE(said.find("one at 10.0.0.9 has its number") != std::string::npos, said);
+}
+
+TEST_CASE("a node that nobody can dial completes a quorum from its own address") {
+  Cluster cluster(3);
+  cluster.form();
+  cluster.kill(1);
+  cluster.kill(3);
+  cluster.world.net().set_port(ip_of(2), ip_of(1), 4100, false);
+  cluster.world.run_for(2s);
+  cluster.restart(1);
+  CHECK(cluster.run_until([&] { return cluster.view(1).leader != 0; }, 15s));
+}
+
 TEST_CASE("a node whose address was changed on purpose is taken before the others know it") {
   Cluster cluster(3);
   cluster.form();
