@@ -28,6 +28,11 @@ Tuning tuning_for(const ClusterSetup& setup, uint64_t seed) {
   Tuning tuning = small_tuning(seed);
   if (setup.copies > 1 && setup.min_copies == setup.copies)
     tuning.serve.recovery_blocks = serve::Tuning().recovery_blocks;
+  // After a cut each set needs commands. A few for each round trip to a far leader are too slow.
+  if (setup.witness_round_trip > milliseconds(20)) {
+    tuning.raft = {.snapshot_chunk_bytes = tuning.raft.snapshot_chunk_bytes};
+    tuning.beacon_commands_max = Tuning().beacon_commands_max;
+  }
   return tuning;
 }
 
