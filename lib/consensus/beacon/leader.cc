@@ -104,7 +104,7 @@ void Leader::tick() {
   tend_seat();
   if (!leading()) return tell_of_low_level();
   settled();
-  if (!charged_) return;
+  if (!charged_) return survey_early();
   raise_confirmed();
   close_cuts();
   splice_layers();

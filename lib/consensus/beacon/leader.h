@@ -224,7 +224,7 @@ class Leader {
   void note_report(const wire::Report& report);
   bool awaits_survey(const Held& held, map::NodeMask nodes, io::Duration slack);
   bool suspects_links() const;
-  void tend_survey(), begin_survey(), finish_survey();
+  void survey_early(), tend_survey(), begin_survey(), finish_survey();
   // leader_links.cc
   bool has_link_rules() const;
   void watch_links();

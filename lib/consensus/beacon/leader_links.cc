@@ -142,7 +142,8 @@ bool Leader::is_set_apart(const map::Service& service) const {
   });
 }
 
-// A server that was declared down while it ran may have been set apart by an earlier leader.
+// A server that was declared down while it ran may have been set apart by an earlier leader. A new
+// one may be on the wrong side of a cut that is being settled without it.
 std::optional<Leader::Verdict> Leader::admit_return(const Held& held, const map::Service& service,
                                                     std::string& why) {
   const auto& services = consensus_.state().map().services;
@@ -151,7 +152,9 @@ std::optional<Leader::Verdict> Leader::admit_return(const Held& held, const map:
   const bool is_server = service.id.kind == ServiceKind::server;
   if (is_server && !is_same) links_.newcomers[service.id] = service;
   const map::NodeMask node = mask_of(service.id.node);
-  const bool is_doubtful = is_same ? !row->second.up : (links_.watch.distrusted_ends() & node) != 0;
+  const bool is_cut_near =
+      links_.survey || links_.apart != 0 || (links_.watch.distrusted_ends() & node) != 0;
+  const bool is_doubtful = is_same ? !row->second.up : is_cut_near;
   if (!is_set_apart(service) && !(is_server && is_doubtful && awaits_survey(held, node, {})))
     return std::nullopt;
   if (host_.clock.now() - held.since < return_held_max) return Verdict::wait;

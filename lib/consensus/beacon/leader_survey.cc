@@ -125,6 +125,16 @@ bool Leader::suspects_links() const {
   });
 }
 
+// An heir waits for the leases of the last leader, which takes as long as a survey. It needs the
+// reports of all servers first, or it would judge a part of them.
+void Leader::survey_early() {
+  const auto is_unreported = [this](const auto& row) {
+    return row.first.kind == ServiceKind::server && row.second.up && watched(row.first) == nullptr;
+  };
+  if (has_link_rules() && std::ranges::none_of(consensus_.state().map().services, is_unreported))
+    tend_survey();
+}
+
 void Leader::tend_survey() {
   const io::Instant now = host_.clock.now();
   if (suspects_links()) links_.suspected = now;
@@ -172,6 +182,7 @@ void Leader::survey_row(NodeId from, wire::LinkRow row) {
 
 // A node that has fallen silent, or a server that has ended, fails for no fault of a link.
 void Leader::finish_survey() {
+  if (!charged_) return;
   const io::Instant now = host_.clock.now();
   const map::NodeMask alive = links_.survey->asked & heard_nodes();
   const auto has_answered = [this](NodeId node) { return links_.survey->rows.contains(node); };

@@ -86,6 +86,21 @@ TEST_CASE("rooms: after a cut the first one goes on, unless only the second has 
   CHECK_EQ(TwoRooms::text_of(rooms.drill.check_rest()), "");
 }
 
+TEST_CASE("rooms: a cut while a server of the first one starts is settled within 3 s") {
+  ClusterSetup setup = in_two_rooms();
+  setup.witness_round_trip = 90ms;
+  for (uint64_t seed = 1; seed <= 3; ++seed) {
+    CAPTURE(seed);
+    TwoRooms rooms(seed, setup);
+    rooms.elect("west");
+    rooms.pause_after(RoomDrill::Blow::east_lost);
+    rooms.cluster.start_node(rooms.cluster.node(1));
+    REQUIRE(rooms.advance([&rooms] { return rooms.drill.serving_room().empty(); }, 60s));
+    rooms.drill.mend();
+    CHECK_LE(rooms.pause_after(RoomDrill::Blow::cut) / 1ms, 3000);
+  }
+}
+
 TEST_CASE("rooms: the first one takes the lead back when all has been well for a minute") {
   ClusterSetup setup = in_two_rooms();
   setup.work.think_mean = 1s;
