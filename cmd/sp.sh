@@ -143,7 +143,7 @@ codes() { recovery_source | LC_ALL=C sed -nE 's/^\.Ss ([A-Z-]+)$/\1/p'; }
 
 topics() {
   {
-    echo guide
+    printf '%s\n' guide hardware
     pages | cut -d' ' -f1
   } | sort -u
   codes
@@ -216,9 +216,9 @@ run_command() { # name, arguments
   fail 3 "sp-$name is not installed: it is neither in $here nor in PATH"
 }
 
-open_guide() {
-  local path=$real/../docs/guide.md
-  [ -e "$path" ] || path=$real/../share/sp/guide.md
+open_document() { # name
+  local path=$real/../docs/$1.md
+  [ -e "$path" ] || path=$real/../share/sp/$1.md
   [ -e "$path" ] || fail 3 "$path is missing: install the package sp again"
   if [ -t 1 ] && [ -n "${PAGER:-$(command -v less)}" ]; then
     exec sh -c "${PAGER:-less}" <"$path"
@@ -246,7 +246,7 @@ show_page() { # [path]
 
 open_page() { # topic
   local topic=${1#sp-} path
-  [ "$topic" != guide ] || open_guide
+  case $topic in guide | hardware) open_document "$topic" ;; esac
   path=$(page_of "$topic")
   if [ -n "$path" ]; then
     show_page "$path"

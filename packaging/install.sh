@@ -49,7 +49,7 @@ install -m 644 completions/sp-confine.bash "$root/share/bash-completion/completi
 install -m 755 cmd/sp-demo.sh "$root/sbin/sp-demo"
 # The copies among the documents are not enough, because dpkg may leave out share/doc.
 install -m 755 examples/local-cluster.sh "$root/share/sp/"
-install -m 644 docs/guide.md "$root/share/sp/"
+install -m 644 docs/guide.md docs/hardware.md "$root/share/sp/"
 install -m 644 completions/sp-demo.bash "$root/share/bash-completion/completions/sp-demo"
 install -m 755 lib/tools/vcctl/guest-agent.sh "$root/share/sp/"
 install -m 755 cmd/sp-watch.sh "$root/sbin/sp-watch"

@@ -20,8 +20,8 @@ setup() { root=$BATS_FILE_TMPDIR/root/usr; }
   done < <(sed -nE 's/^\.Xr (sp[a-z.-]*) ([1-8]).*/\1.\2/p' "$SP_SOURCE"/man/*.[1-8] | sort -u)
 }
 
-@test "the installed sp shows the guide" {
-  "$root/sbin/sp" help guide | cmp - "$SP_SOURCE/docs/guide.md"
+@test "the installed sp shows the guide and the page on hardware" {
+  for page in guide hardware; do "$root/sbin/sp" help "$page" | cmp - "$SP_SOURCE/docs/$page.md"; done
 }
 
 @test "the installed documents have no dead links" {
