@@ -100,14 +100,16 @@ names_faults() {
 
 small_shapes() {
   [ ! -e "$dir/1" ] || discard_computers 1 2 3
+  # The volumes of a proof take a part of the free space, and must reach four disks.
+  drive_size=1G
   new_computers 4 5 6
-  add_drive 4 sdc
+  for n in 4 5; do add_drive "$n" sdc; done
   must 4 'sp-setup lab 10.99.0.4,/dev/sdb,/dev/sdc'
   slow_down 4 sdb sdc
   prove 4 0
   said 'stops   skipped'
-  must 4 'sp-setup --add 10.99.0.5,/dev/sdb --witness 10.99.0.6 && sp-balance status --wait'
-  slow_down 5 sdb
+  must 4 'sp-setup --add 10.99.0.5,/dev/sdb,/dev/sdc --witness 10.99.0.6 && sp-balance status --wait'
+  slow_down 5 sdb sdc
   prove 4 0
   said 'to a witness'
   said 'stops   pass'

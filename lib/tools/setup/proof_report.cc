@@ -31,6 +31,15 @@ std::vector<NodeId> loaders_beside(const ProofFacts& facts, NodeId stopped) {
 
 std::string stop_file(NodeId stopped) { return fmt::format("stop.{}", stopped); }
 
+std::string why_load_has_failed(const api::Value& check) {
+  for (const api::Value& disk : check["disks"].elements()) {
+    if (disk["result"].text_or_empty() == "offline")
+      return fmt::format(" could not be verified on disk {}, which is not in service",
+                         disk["disk"].integer_or_zero());
+  }
+  return " has failed";
+}
+
 void judge_load(const ProofFacts& facts, NodeId stopped, ProofPart& part, cli::Table& table) {
   const std::string* const outcome = facts.result(stop_file(stopped));
   if (outcome == nullptr) return;
@@ -47,7 +56,7 @@ void judge_load(const ProofFacts& facts, NodeId stopped, ProofPart& part, cli::T
     if (const int64_t faulty = check["faulty"].integer_or_zero(); faulty > 0)
       part.faults.push_back(fmt::format("{} has lost {} writes", name, faulty));
     else if (!check["passed"].boolean_or_false() || check["longest_wait_ms"].is_null())
-      part.faults.push_back(name + " has failed");
+      part.faults.push_back(name + why_load_has_failed(check));
     else if (pause_ms >= pause_ms_max)
       part.faults.push_back(fmt::format("{} had to wait for {} s", name, pause_ms / 1000));
     for (const api::Value& disk : check["disks"].elements()) {

@@ -183,6 +183,7 @@ TEST_CASE("a load fails a proof by a lost write, a long wait or a missing result
            {R"({"passed":true,"longest_wait_ms":10000})", "had to wait for 10 s"},
            {R"({"passed":true,"longest_wait_ms":null})", "has failed"},
            {R"({"disks":[{"disk":201,"result":"lost"}]})", "found that disk 201 has lost"},
+           {R"({"disks":[{"disk":201,"result":"offline"}]})", "could not be verified on disk 201"},
            {"", "has failed"}}) {
     MadeUpProof proof("aaa");
     proof.check = [&, good = proof.check](NodeId stopped) {
