@@ -336,6 +336,8 @@ change_attributes() {
   put "$dir/dev/k8s-live" oflag=direct
   call controller CreateSnapshot "volume_id: 'k8s-live', name: 'in-demo'"
   refused INVALID 'demo second' modify "iops: '1', template: 'third'"
+  refused INVALID "'qc' of the class" modify "qc: 'secnod'"
+  refused INVALID "'qc' of the class" create bad 1 block '' "parameters: {template: 'demo', qc: 'secnod'}"
   refused INVALID burst modify "'burst-iops': '10', template: 'second'"
   refused INVALID fstype modify "iops: '1', 'csi.storage.k8s.io/fstype': 'xfs'"
   sp-tenant update k8s --set-limits no >/dev/null
@@ -596,6 +598,9 @@ part_full() {
   filler=$!
   looks=2400 wait_for '[[ $(sp-status) == *"no writes"* ]]'
   create late 4096 ext4
+  sp-template create other --place-all demo >/dev/null
+  refused PRECONDITION 'no free space' call controller ControllerModifyVolume "id: 'k8s-filler', parameters: {template: 'other'}"
+  sp-template delete other --yes >/dev/null
   attach late 1
   csi_tool "$dir/1.sock" <<<"NodeStageVolume {$(staged late 1)}" >/dev/null &
   staging=$!

@@ -2,8 +2,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "api/calls/volumes.h"
+#include "cluster/map/limit_rules.h"
 #include "cluster/map/share_options.h"
 #include "platform/base/reason.h"
 #include "tools/csi/controller.h"
@@ -34,7 +36,8 @@ Status check_not_empty_and_read_only(const pb::CreateVolume& request) {
 }
 
 // Without a name, the only template that the token may use.
-Result<api::TemplateSpace> find_template(Cluster& cluster, const std::string& name) {
+Result<api::TemplateSpace> find_template(Cluster& cluster, const std::string& name,
+                                         std::string_view parameter = "template") {
   SP_TRY(const auto all, cluster.get<api::VolumeTemplatesStatus::Answer>("VolumeTemplatesStatus"));
   std::string names;
   for (const api::TemplateSpace& row : all) {
@@ -42,8 +45,16 @@ Result<api::TemplateSpace> find_template(Cluster& cluster, const std::string& na
     names += ' ' + row.name;
   }
   if (all.empty()) return Error(Code::invalid, "the token has no template: see sp-tenant(8)");
-  return Error(Code::invalid,
-               "set the parameter 'template' of the storage class to one of:" + names);
+  return Error(Code::invalid, fmt::format("set the parameter '{}' of the class to one of:{}. "
+                                          "'sp-tenant update --templates' allows others",
+                                          parameter, names));
+}
+
+// The cluster takes an unknown class for none, so a misspelt one would lift the limits.
+Status check_limit_class(Cluster& cluster, const VolumeSettings& settings) {
+  const std::string name = value_or_empty(settings.tags, map::class_tag);
+  if (!name.empty()) SP_CHECK(find_template(cluster, name, map::class_tag));
+  return {};
 }
 
 Result<uint64_t> least_bytes(Cluster& cluster, const pb::CreateVolume& request) {
@@ -75,10 +86,18 @@ Result<Row> create_new(Cluster& cluster, const pb::CreateVolume& request,
 }
 
 // Under the careful rules, a repetition would be refused for as long as the volume moves.
-Status move_to_template(Cluster& cluster, const std::string& id, const std::string& name) {
-  SP_CHECK(cluster.change(api::VolumeUpdate{.volume = id, .placement = {name}},
-                          Cluster::Rules::drivers));
+Status move_to_template(Cluster& cluster, const std::string& id, const std::string& name,
+                        Cluster::Rules rules = Cluster::Rules::drivers) {
+  SP_CHECK(cluster.change(api::VolumeUpdate{.volume = id, .placement = {name}}, rules));
   return {};
+}
+
+// Only the careful rules check the space. Without them, a move that cannot end would be accepted.
+Result<Cluster::Rules> rules_for_move(Cluster& cluster, const Row& row, const std::string& name) {
+  if (name == row.template_name) return Cluster::Rules::drivers;
+  SP_TRY(const api::TemplateSpace target, find_template(cluster, name));
+  return std::cmp_less(target.stored.free_bytes, row.size_bytes) ? Cluster::Rules::careful
+                                                                 : Cluster::Rules::drivers;
 }
 
 // Checks that an earlier attempt of this request has created `row`, and completes that attempt.
@@ -115,6 +134,7 @@ Result<pb::OneVolume> create_volume(Cluster& cluster, const pb::CreateVolume& re
   VolumeSettings settings;
   SP_CHECK(settings.read(request.parameters()));
   SP_CHECK(settings.read_mutable(request.mutable_parameters()));
+  SP_CHECK(check_limit_class(cluster, settings));
   SP_TRY(const std::string id, cluster.id_for(api::NameKind::volume, request.name()));
   SP_TRY(const auto hold, cluster.busy.hold(id));
 
@@ -173,6 +193,7 @@ Result<VolumeSettings> wanted_change(Cluster& cluster, const Parameters& paramet
   VolumeSettings settings;
   SP_CHECK(settings.read_mutable(parameters));
   if (!settings.template_name.empty()) SP_CHECK(find_template(cluster, settings.template_name));
+  SP_CHECK(check_limit_class(cluster, settings));
   return settings;
 }
 
@@ -184,7 +205,7 @@ Error as_unsupported(const Error& error) {
 
 Result<pb::Empty> modify_volume(Cluster& cluster, const pb::ModifyVolume& request) {
   SP_TRY(const auto hold, cluster.busy.hold(request.id()));
-  SP_CHECK(cluster.volume(request.id()));
+  SP_TRY(const Row row, cluster.volume(request.id()));
   SP_TRY(const VolumeSettings settings, wanted_change(cluster, request.parameters()));
   const bool updates = !settings.limits.empty() || !settings.tags.empty();
   if (updates) {
@@ -193,7 +214,8 @@ Result<pb::Empty> modify_volume(Cluster& cluster, const pb::ModifyVolume& reques
     if (!updated.ok()) return as_unsupported(updated.error());
   }
   if (settings.template_name.empty()) return pb::Empty();
-  const Status moving = move_to_template(cluster, request.id(), settings.template_name);
+  SP_TRY(const Cluster::Rules rules, rules_for_move(cluster, row, settings.template_name));
+  const Status moving = move_to_template(cluster, request.id(), settings.template_name, rules);
   if (moving.ok()) return pb::Empty();
   return updates ? moving.error() : as_unsupported(moving.error());
 }

@@ -58,7 +58,7 @@ Status read_setting(const std::string& key, const std::string& value, VolumeSett
     return Error(Code::invalid,
                  "it is unknown; use template, vc-policy, qc, iops, bandwidth, the same two with "
                  "read-, write- or burst- in front, burst-time, guaranteed-iops, limits "
-                 "or csi.storage.k8s.io/fstype");
+                 "or, in a storage class, csi.storage.k8s.io/fstype");
   }
   return {};
 }
