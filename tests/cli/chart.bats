@@ -48,6 +48,15 @@ render() { helm template sp-csi "$chart" --namespace storage --kube-version 1.34
   refute_output --regexp '[^l][sS]ecret'
 }
 
+@test "a new token restarts the controller, and settings of workers do not reach it" {
+  needs_helm
+  controller() { render "$@" --show-only templates/controller.yaml; }
+  assert_not_equal "$(controller --set secret.token=another)" "$(controller)"
+  run render --set 'worker.settings=block_threads = 2'
+  assert_equal "$(grep -c 'block_threads = 2' <<<"$output")" 1
+  assert_equal "$(controller --set 'worker.settings=block_threads = 2')" "$(controller)"
+}
+
 @test "text in values stays text, and wrong values say what to do" {
   needs_helm
   run render --set-json 'storageClass={"template": "123", "parameters": {"vc-policy": "a\"\nb: c"}}'
@@ -65,5 +74,7 @@ shares.addresses=10.0.0.8-10.0.0.9/24 shares.clients
 changedBlocks=true snapshot controller
 worker.way=fuse ublk
 evicter=true evicter
+attributeClasses.slow.iopz=many iopz
+storageClass.parameters.iopz=many iopz
 END
 }

@@ -32,7 +32,15 @@ imagePullSecrets: [{{ range .Values.image.pullSecrets }}{name: {{ toJson . }}}, 
 [host]
 state_dir = "/run/sp-worker"
 block_dir = "/dev/sp-worker"
-{{ .Values.worker.settings }}
+{{ end }}
+
+{{/* The data of our Secret. An upgrade without a token keeps the one that is installed. */}}
+{{- define "sp.tokens" -}}
+{{- $installed := (lookup "v1" "Secret" .Release.Namespace "sp-csi").data | default dict -}}
+token: {{ b64enc .Values.secret.token | default $installed.token | required "secret.token is missing: 'sp-host kubernetes TENANT --template NAME --rotate' prints a new one" | quote }}
+{{- if .Values.shares.addresses }}
+sharesToken: {{ b64enc .Values.secret.sharesToken | default $installed.sharesToken | required "secret.sharesToken is missing: 'sp-host kubernetes TENANT --shares' prints it" | quote }}
+{{- end }}
 {{- end }}
 
 {{/* What the pods that have the token share. */}}

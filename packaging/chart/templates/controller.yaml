@@ -13,6 +13,10 @@ spec:
       labels: {app: sp-csi-controller}
       annotations:
         sp-csi/config: {{ include "sp.toml" . | sha256sum | quote }}
+        {{- if not .Values.secret.existing }}
+        # A running controller keeps an old secret for as long as the cluster accepts it.
+        sp-csi/tokens: {{ include "sp.tokens" . | sha256sum | quote }}
+        {{- end }}
     spec:
       priorityClassName: system-cluster-critical
       affinity:

@@ -15,7 +15,7 @@ spec:
       labels: {app: sp-csi-worker}
       annotations:
         # Not in a ConfigMap, because wrong values of an upgrade must not reach the old pod.
-        sp-csi/config: {{ include "sp.toml" . | toJson }}
+        sp-csi/config: {{ print (include "sp.toml" .) .Values.worker.settings | toJson }}
         kubectl.kubernetes.io/default-container: sp-block
     spec:
       serviceAccountName: sp-csi-worker
