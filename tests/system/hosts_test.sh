@@ -59,6 +59,7 @@ refused 5 "runs only sp-block" on_host sp-beacon
 # The values of the Helm chart are all that a pod has to reach the cluster.
 as_pod() { env -u SP_NODE SP_CONFIG="$dir/pod/sp.toml" SP_TOKEN_FILE="$dir/pod/token" "$@"; }
 refused 3 "template 'none' does not exist" sp-host kubernetes k8s --template none
+refused 3 "tenant 'k9s' does not exist" sp-host kubernetes k9s --template demo --rotate
 sp-host kubernetes k8s --template demo --workers 3 --json >"$dir/values"
 mkdir "$dir/pod"
 for file in sp.toml:cluster.config trust:cluster.trust token:secret.token; do

@@ -76,6 +76,11 @@ Status have_chart_tenant(Remote& remote, const ChartWish& wish) {
   SP_TRY(const api::Value tenants, remote.get("SpTenantsList"));
   for (const api::Value& tenant : tenants.elements())
     if (tenant["name"].text_or_empty() == wish.tenant) return check_tenant_may_use(tenant, wish);
+  if (wish.rotates)
+    return Error(Code::not_found,
+                 fmt::format("--rotate: tenant '{}' does not exist; see 'sp-tenant list', or leave "
+                             "the option out to create it",
+                             wish.tenant));
   SP_TRY(const auto tokens, names_of_list(remote, "SpTokensList"));
   if (std::ranges::count(tokens, wish.tenant + "-chart") != 0)
     return Error(
