@@ -128,10 +128,10 @@ convert() {
     for node in ${nodes_of[$room]}; do sed -i "s/^\[node\.$node\]\$/&\nroom = \"$room\"/" "$SP_CONFIG"; done
   done
   in_room east sp-node reload >/dev/null
+  same "$(in_room east sp-node list --format=tsv --no-header | cut -f10 | xargs)" "east east west west" "the rooms after the reload"
   await_finding east "warning ROOM-SETUP template demo spreads 3 copies"
   in_room east sp-template update demo --copies 4 >/dev/null 2>&1
   at_rest
-  same "$(in_room east sp-node list --format=tsv --no-header | cut -f10 | xargs)" "east east west west" "the rooms of the nodes"
   same "$(findings east | grep -c 'note SINGLE-POINT')" 1 "notes about the shape"
   in_room east sp-status | grep '^room '
   in_room east sp-plan cluster | grep -E '^loss of a room +read-write'

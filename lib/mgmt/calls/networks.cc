@@ -17,8 +17,11 @@ void put_node_addresses(Json& json, const map::Node& node, const wire::NetworkNe
   json.end_array();
   if (news != nullptr) {
     json.put_number("reloads", news->reloads).put("trouble", news->trouble);
-    json.put_boolean(
-        "agreed", news->address == node.address && news->other_addresses == node.other_addresses);
+    // The trouble of a node says why its room is refused.
+    const bool is_room_settled = news->room.text == node.room || !news->trouble.empty();
+    json.put_boolean("agreed", news->address == node.address &&
+                                   news->other_addresses == node.other_addresses &&
+                                   is_room_settled);
   }
   json.end_object();
 }
