@@ -72,6 +72,7 @@ same "$(sp-host kubernetes k8s --json 2>/dev/null | jq .secret)" null "the secre
 same "$(sp-kv get sp-settings workers.k8s)" 3 "the limit after a repetition"
 same "$(sp-host kubernetes k8s --shares --rotate | grep -cE '^  (token|sharesToken): "sp_')" 2 "the new secrets"
 refused 5 "until 'helm upgrade'" sp-host kubernetes k8s --rotate
+sp-token revoke k8s-chart --old --yes >/dev/null
 sp-template create second --place-all demo --copies 2 >/dev/null
 refused 5 "sp-tenant update k8s --templates demo,second" sp-host kubernetes k8s --template second
 
