@@ -447,6 +447,10 @@ void Recovery::survey_log() {
     for_each_placed(record, [this](uint32_t slot, uint64_t) { claimed_[slot] = true; });
     if (record.kind == RecordKind::index) take_note_of(record.head<IndexBody>(), lsn);
     if (record.kind == RecordKind::remove_volume) store_->note_removal();
+    if (record.kind == RecordKind::split_set) {
+      const auto split = record.head<SetSpanBody>();
+      store_->state().expect_split(SetId::from_packed(split.set), split.span);
+    }
     if (record.kind != RecordKind::homes) return {};
     if ((record.flags & flag_homes_before_done) != 0) homes_told_ = lsn;
     for (size_t at = 0; at < record.body.size(); at += sizeof(HomeEntry)) {

@@ -4,6 +4,9 @@
 // disk is opened, an object may stand in a set from before a split. A record that names the object
 // brings it up to date. So does the removal of a set, whose record has the span for that purpose.
 // After the replay, the set records place all other objects.
+//
+// An entry may also be ahead of the log: a saved index brings undecided writes back in the set that
+// they had when it was saved. So the splits that the log still has are undone when entries load.
 #include <algorithm>
 #include <bit>
 
@@ -126,6 +129,15 @@ void State::gather_objects(SetId id, SetSpan span) {
   }
 }
 
+void State::expect_split(SetId id, SetSpan span) {
+  if (!SP_PLANTED_BUG(split_entry_runs_ahead)) split_from_[half_of(id, span)] = id;
+}
+
+SetId State::set_at_tail(SetId id) const {
+  const auto earlier = split_from_.find(id);
+  return earlier == split_from_.end() ? id : set_at_tail(earlier->second);
+}
+
 bool State::follow_split(Object& object, SetId named) {
   if (object.set == named) return true;
   const bool is_later = may_come_from(named, object.set);
@@ -137,6 +149,7 @@ bool State::follow_split(Object& object, SetId named) {
 }
 
 Status State::finish_splits() {
+  split_from_.clear();
   std::map<GroupId, uint16_t> first_counts;
   std::vector<SetId> all;
   for (const auto& [id, state] : sets_) {

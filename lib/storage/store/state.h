@@ -132,7 +132,8 @@ class State {
   // block, too, and is not in memory, it does nothing but to say which in `needs`.
   Status load_block(uint32_t slot, const Descriptor& entry, uint64_t tail, uint32_t& needs);
   Status replay(const Record& record, uint64_t lsn);
-  Status finish_splits();  // after the last record
+  void expect_split(SetId set, SetSpan span);  // the log has it: before any entry is loaded
+  Status finish_splits();                      // after the last record
   // Records are missing. So a record that places a block takes the slot from an earlier owner.
   void expect_gaps() { has_gaps_ = true; }
   void disown(uint32_t slot, Descriptor entry, uint64_t lsn);  // if the entry still has the slot
@@ -172,6 +173,7 @@ class State {
   void end_grant_in(SetId half, const Undecided& end, SetSpan span);
   void gather_objects(SetId set, SetSpan span);
   bool follow_split(Object& object, SetId named);  // false: no split explains the two sets
+  SetId set_at_tail(SetId set) const;
 
   disk::Superblock superblock_;
   size_t operations_kept_max_;
@@ -185,7 +187,8 @@ class State {
   std::vector<Commit> commits_;
   std::deque<SayAgain> say_again_;
   std::set<std::pair<uint64_t, ObjectId>> tombstones_;
-  std::set<SetId> believed_split_;  // by follow_split
+  std::set<SetId> believed_split_;     // by follow_split
+  std::map<SetId, SetId> split_from_;  // the sets that the replay will make, and of which
   ChangeWatch* watch_ = nullptr;
   bool has_gaps_ = false;
   uint64_t tombstone_bytes_ = 0;

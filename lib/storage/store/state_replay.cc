@@ -32,7 +32,7 @@ Status State::load_block(uint32_t slot, const Descriptor& entry, uint64_t tail, 
   };
   if (entry.uncommitted() || entry.zeros != 0 || entry.block() >= limits::blocks_per_object)
     return fault("is not possible");
-  const SetId set = SetId::from_packed(entry.set);
+  const SetId set = set_at_tail(SetId::from_packed(entry.set));
   Object* known = find(entry.object_id());
   if (known != nullptr && !follow_split(*known, set)) return fault("names another disk set");
   Object& owner = known != nullptr ? *known : object(entry.object_id(), set);

@@ -67,8 +67,16 @@ class SplitScript {
     }
     if (draw < 9) return rig_.checkpoint();
     if (draw == 9) return rig_.save_index();
+    if (draw == 39) return restart();
     if (after.sets.at(id).sealed) return begin(id, modulus);
     return change(id, object, draw < 14);
+  }
+
+  Status restart() {
+    SP_CHECK(rig_.save_index());
+    rig_.machine().reactor.drop_all();
+    rig_.store.reset();
+    return rig_.open();
   }
 
   Status begin(SetId id, uint32_t modulus) {
@@ -186,6 +194,37 @@ TEST_CASE("a disk opens when one half of a set has split again, and the other is
   StoreRig rig(medium);
   REQUIRE(rig.open().ok());
   CHECK(rig.object_state(object).set == SetId{1, 2});
+}
+
+TEST_CASE("a disk opens when table entries name a set that the log has yet to split off") {
+  constexpr uint64_t log_pages = 128, writes = 20;
+  constexpr ObjectId object{2, 6}, other{2, 0};  // in sets 2 and 0 after the split
+  FakeMedium medium = StoreRig::formatted(small_layout(log_pages, 600, chunks_with_bits));
+  {
+    StoreRig rig(medium);
+    REQUIRE(rig.open().ok());
+    REQUIRE(rig.put_set({{1, 0}, 1, false, {}}).ok());
+    for (uint16_t block = 0; block < writes; ++block)
+      REQUIRE(rig.write(object, block, 1, Version(1, block + 1), block + 1, {1, 0}).ok());
+    REQUIRE(split_in(rig, {1, 0}, {2, 4}).ok());
+    REQUIRE(rig.save_index().ok());
+  }
+  // The saved index brings the undecided writes back in the new set. Then the tail passes them.
+  StoreRig rig(medium);
+  REQUIRE(rig.open().ok());
+  rig.store->decide({1, 2}, Version(1, writes));
+  for (uint64_t sequence = 1; sequence <= log_pages; ++sequence) {
+    REQUIRE(rig.write(other, 0, 1, Version(2, sequence), sequence, {1, 0}).ok());
+    rig.store->decide({1, 0}, Version(2, sequence));
+    FakeMedium copy = medium;
+    StoreRig reader(copy);
+    reader.options.ignore_saved_index = true;
+    const Status opened = reader.open();
+    REQUIRE_MESSAGE(opened.ok(), opened.error().message());
+    CHECK(reader.object_state(object).set == SetId{1, 2});
+    for (uint16_t block = 0; block < writes; ++block)
+      CHECK(reader.read(object, block).holds(block + 1));
+  }
 }
 
 TEST_CASE("the end of a grant goes to both halves, and remembered operations do not double") {
