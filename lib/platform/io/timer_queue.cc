@@ -92,6 +92,7 @@ bool TimerQueue::cancel(uint64_t id) {
 }
 
 void TimerQueue::cancel_owner(uint32_t owner) {
+  held_.erase(owner);
   for (uint32_t slot = 0; slot < slots_.size(); ++slot) {
     if (slots_[slot].sequence == 0 || slots_[slot].tag.owner != owner) continue;
     release(slot);
@@ -142,22 +143,18 @@ TimerQueue::Tag TimerQueue::next_tag() {
 void TimerQueue::hold_next() {
   const Node node = pop_next();
   now_ns_ = std::max(now_ns_, node.time_ns);
-  held_.push_back({node, slots_[node.slot].sequence});
+  held_[slots_[node.slot].tag.owner].push_back({node, slots_[node.slot].sequence});
 }
 
 void TimerQueue::resume(uint32_t owner) {
-  std::vector<Place> kept;
-  for (Place place : held_) {
+  const auto held = held_.extract(owner);
+  if (!held) return;
+  for (Place place : held.mapped()) {
     if (!is_live(place)) continue;
-    if (slots_[place.node.slot].tag.owner != owner) {
-      kept.push_back(place);
-      continue;
-    }
     place.node.time_ns = now_ns_;
     place.node.order = ++sequence_;
     present_.push_back(place);
   }
-  held_ = std::move(kept);
 }
 
 void TimerQueue::advance(int64_t now_ns) {

@@ -7,6 +7,7 @@
 // destructors may add and cancel.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <vector>
 
 #include "platform/base/callback.h"
@@ -101,7 +102,7 @@ class TimerQueue {
   std::vector<Node> heap_;      // of four children each, smallest first
   std::vector<Place> present_;  // time == now when added; from present_head_ on
   size_t present_head_ = 0;
-  std::vector<Place> held_;
+  std::map<uint32_t, std::vector<Place>> held_;  // by owner
   size_t live_count_ = 0;
   uint64_t sequence_;
   int64_t now_ns_ = 0;
