@@ -62,7 +62,8 @@ done
 
 work=$(mktemp -d /dev/shm/sp-bench.XXXXXX)
 cluster() { "$root/examples/local-cluster.sh" "$@" --dir "$work/cluster"; }
-trap 'cluster down >/dev/null 2>&1; rm -rf "$work"' EXIT
+unfinished=/dev/null # the figures of a part that has failed are printed, and not stored
+trap 'cat "$unfinished"; cluster down >/dev/null 2>&1; rm -rf "$work"' EXIT
 compile() { ninja -C "$build" --quiet "$@" >&2; }
 
 skeleton() { # read|write, depth, block: CPU us of servers, of the client; median us; ops/s
@@ -213,7 +214,9 @@ for part in "${parts[@]}"; do
   elif [ -z "$title" ]; then
     "$command"
   else
-    "$command" >"$work/figures"
+    unfinished=$work/figures
+    "$command" >"$unfinished"
+    unfinished=/dev/null
     cluster down >/dev/null
     publish "$title" "${given}run.sh $name" "$work/figures"
   fi

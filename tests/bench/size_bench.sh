@@ -12,8 +12,16 @@ server_ticks() { # CPU time of all servers of this cluster
 at_rest() { # percent of a core that a server takes
   local before
   before=$(server_ticks)
-  sleep 4
-  awk -v ticks=$(($(server_ticks) - before)) -v servers="$1" 'BEGIN { printf "%.1f %%", ticks / 4 / servers }'
+  sleep 20 # a server looks for something to pack at this interval
+  awk -v ticks=$(($(server_ticks) - before)) -v servers="$1" 'BEGIN { printf "%.1f %%", ticks / 20 / servers }'
+}
+# Else the servers would be packing the small writes when they are measured at rest.
+pack() {
+  local node
+  for node in 1 2 3; do sp-disk pack "${node}01" >/dev/null; done
+  for node in 1 2 3; do
+    timeout 300 grep -q 'packing ended' < <(tail -n +1 -f --pid $$ "$work/cluster/log/serve$node.log")
+  done
 }
 row() { # name, command to run meanwhile...
   local name=$1 load
@@ -45,6 +53,7 @@ echo "|---|---|---|"
 row "disks with 256 objects" true
 sp-volume create large --size 840G --template demo >/dev/null
 sp-bench large --yes --reads 0 --depth 64 --ramp 0s --time 10m --operations 500000 >/dev/null 2>&1
+pack
 many=$(at_rest 3)
 row "with 200 000" true
 row "of which a volume with nearly all is deleted" sp-volume delete large --now --yes
