@@ -15,9 +15,11 @@ struct PausedRig : DirectRig {
   PausedRig() : DirectRig(with_two_clients()) { add_reader(); }
 
   void write_during_pause(uint64_t at) {
+    // This ends the grant. Else the primary would end it after the pause, and hold reads meanwhile.
+    finish(begin_write(old_stamp, 1));
+    world.run_for(seconds(1));
     const io::Instant end = world.now() + seconds(5);
-    control.set_reachable(servers[primary].id, false);
-    control.set_reachable(service_of_client(clients[1].id), false);
+    set_reachable(false);
     for (io::SimHost* host : {servers[primary].host, clients[1].host})
       host->pause_with_clock(end - world.now());
     REQUIRE(write(at, 2).ok());
@@ -25,9 +27,14 @@ struct PausedRig : DirectRig {
     world.run_for(end - world.now() + milliseconds(1));
     REQUIRE(all_hold_leases());
   }
-  void rejoin() {
-    control.set_reachable(servers[primary].id, true);
-    control.set_reachable(service_of_client(clients[1].id), true);
+  void rejoin() { set_reachable(true); }
+  // The copies would tell the primary of its successor, and the first client of its write.
+  void set_reachable(bool reachable) {
+    control.set_reachable(servers[primary].id, reachable);
+    control.set_reachable(service_of_client(clients[1].id), reachable);
+    for (const size_t copy : {second, third})
+      world.net().set_link(servers[copy].ip, servers[primary].ip, reachable);
+    world.net().set_link(client_ip(), servers[primary].ip, reachable);
   }
   io::Duration time_of_read(size_t client) {
     const io::Instant begun = world.now();
