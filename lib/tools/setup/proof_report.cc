@@ -127,7 +127,7 @@ ProofPart judge_health(const ProofFacts& facts) {
   if (!old_library.empty())
     part.notes.push_back(fmt::format(
         "OpenSSL 3.5 would encrypt up to four times as fast on these nodes, whose processors have "
-        "VAES: {}",
+        "AVX-512 and VAES: {}",
         fmt::join(old_library, ", ")));
   return part;
 }
