@@ -28,7 +28,17 @@ TEST_CASE_FIXTURE(DirectRig, "direct: a write waits for the disk of every copy")
   }
 }
 
-TEST_CASE_FIXTURE(DirectRig, "direct: a read waits for the order, but only of its own blocks") {
+// In a virtual machine, the check of the epoch would hold the read too.
+struct BareMetalRig : DirectRig {
+  static ClusterOptions with_running_clocks() {
+    ClusterOptions options = direct();
+    options.serve.clock_can_stop = false;
+    return options;
+  }
+  BareMetalRig() : DirectRig(with_running_clocks()) {}
+};
+
+TEST_CASE_FIXTURE(BareMetalRig, "direct: a read waits for the order, but only of its own blocks") {
   add_reader();
   hide_orders_from({third});
   write_directly(2);
