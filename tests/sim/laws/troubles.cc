@@ -92,6 +92,13 @@ Begin bad_interface(const io::SimInterfaceFault& fault) {
   });
 }
 
+void flap_server(Cluster& cluster, const Shape& shape, io::Duration time) {
+  const std::function<void()> next = [&cluster, &shape] {
+    hang_server(cluster, shape, flap_phase);
+  };
+  for (io::Duration at{}; at + flap_phase <= time; at += 2 * flap_phase) cluster.world.at(at, next);
+}
+
 void flap_interface(Cluster& cluster, const Shape& shape, io::Duration time) {
   const Begin cut = bad_interface({.is_mute = true, .is_deaf = true});
   const std::function<void()> next = [cut, &cluster, &shape] { cut(cluster, shape, flap_phase); };
@@ -160,6 +167,7 @@ const std::vector<Trouble>& troubles() {
   static const std::vector<Trouble> all = {
       {"hung server", Part::server, Kind::broken, hang_server},
       {"server hangs for a moment", Part::server, Kind::moment, hang_server},
+      {"flapping server", Part::server, Kind::broken, flap_server},
       {"dead server", Part::server, Kind::broken, switched(turn_server_off)},
       {"hung beacon", Part::beacon, Kind::broken, hang_beacon},
       {"beacon hangs for a moment", Part::beacon, Kind::moment, hang_beacon},
