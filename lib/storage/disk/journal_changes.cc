@@ -264,9 +264,11 @@ void JournalDisk::emptied() {
     wants_empty_ = false;
     batch_.reset();
     records_ = journal::Records();
-    for (Call* const call : std::exchange(waiting_, {})) {
-      call->unrecorded.clear();
-      send_to_drive(*call);
+    while (!waiting_.empty()) {
+      Call& call = *waiting_.front();
+      waiting_.pop_front();
+      call.unrecorded.clear();
+      send_to_drive(call);
     }
     for (const Done& done : std::exchange(when_empty_, {})) done({});
     if (!is_changing_) run({}, [](const Status&) {});  // which closes the flash

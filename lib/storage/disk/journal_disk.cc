@@ -31,6 +31,10 @@ JournalDisk::~JournalDisk() {
 
 void JournalDisk::drop_calls() {
   if (tickets_ > 0) return;  // a device may still use the memory of a caller
+  // The other device may still work, and must neither record nor end a call without its memory.
+  waiting_.clear();
+  recorded_.clear();
+  superblock_writes_.clear();
   std::vector<io::DiskDone> dropped;
   for (const auto& call : calls_) dropped.push_back(std::move(call->done));
   const auto steps = std::tuple(std::exchange(when_empty_, {}), std::exchange(after_change_, {}),
@@ -203,12 +207,12 @@ void JournalDisk::start(Call& call) {
   }
   std::ranges::reverse(call.unrecorded);
   if (is_direct && call.unrecorded.empty()) return send_to_drive(call);
+  waiting_.push_back(&call);
   if (is_direct) {
     SP_PROBE(journal_overlapped);
     call.parts_open++;
     send_to_drive(call);
   }
-  waiting_.push_back(&call);
   wake();
 }
 

@@ -40,6 +40,25 @@ TEST_CASE("journal: no acknowledged write is lost when the power fails at any op
   }
 }
 
+// The discard reaches the crash point, and the hard disk drops the completions of all later calls.
+TEST_CASE("journal: the flash works a little longer than the hard disk when the power fails") {
+  for (uint64_t seed = 1; seed <= 10; seed++) {
+    CAPTURE(seed);
+    JournalRig rig(seed);
+    rig.disks().fail_after("/drive", 1);
+    rig.device->discard(JournalRig::drive_bytes / 2, 4096, [](const Status&) {});
+    for (uint64_t page = 0; page < JournalRig::page_count - 64; page++) {
+      rig.start_write(JournalRig::first_page + page, page == 20 * seed ? 64 : 1);
+      rig.world.run_for(std::chrono::microseconds(rig.random.below(60)));
+    }
+    rig.world.run_for(milliseconds(100));
+    REQUIRE(rig.has_stopped());
+    rig.crash();
+    REQUIRE(rig.open().ok());
+    CHECK(rig.wrong_pages() == 0);
+  }
+}
+
 TEST_CASE("journal: a killed process and a power failure after the next opening lose nothing") {
   for (uint64_t seed = 1; seed <= 40; seed++) {
     CAPTURE(seed);
