@@ -38,6 +38,17 @@ std::string point_key_of(const Map& map, const Volume& volume) {
   return key.empty() ? global_id_text(map, volume.id) : key;
 }
 
+// As care::cluster_of_origin. Two members can give the same label and slot to points of different
+// machines. A copy on a lower tier names its original, as GLOBAL-ID.TIME.
+std::string member_that_took(const Map& map, const Volume& snapshot) {
+  if (map.cluster.feature_level < level_of_owners) return "";
+  const std::string original = tag_value(snapshot, "sp-copy");
+  const std::string id = original.empty() || map.cluster.feature_level < level_of_whole_histories
+                             ? global_id_text(map, snapshot.id)
+                             : original.substr(0, original.rfind('.'));
+  return id.substr(0, id.rfind('.'));
+}
+
 bool is_living_volume(const Map& map, VolumeId id) {
   const auto row = map.volumes.find(id);
   return row != map.volumes.end() && row->second.transit == 0 && !is_snapshot(map, id) &&
@@ -72,10 +83,8 @@ class PointsAlong {
 
   void add(const Volume& snapshot) {
     const std::string& label = snapshot.tags.at("vc-entity");
-    // Two members can give the same label and slot to points of different machines.
-    const bool tells_apart = map_.cluster.feature_level >= level_of_owners;
-    Point& point = points_[{label, tag_value(snapshot, "vc-slot"),
-                            tells_apart ? born_of(map_, snapshot.id).cluster : 0}];
+    Point& point =
+        points_[{label, tag_value(snapshot, "vc-slot"), member_that_took(map_, snapshot)}];
     point.snapshots.push_back(&snapshot);
     point.has_label = label == departure_.entity;
     point.has_volume = point.has_volume || moving_.contains(tag_value(snapshot, "vc-volume"));
@@ -161,7 +170,7 @@ class PointsAlong {
   std::optional<Keys> foreign_;  // of the machines that stay
   std::optional<std::unordered_set<std::string>> living_;
   // By label, slot, and the cluster that took it.
-  std::map<std::tuple<std::string, std::string, ClusterId>, Point> points_;
+  std::map<std::tuple<std::string, std::string, std::string>, Point> points_;
 };
 
 // The recovery points that go along, and the other snapshots of `families`, which is sorted.
@@ -191,10 +200,16 @@ std::vector<VolumeId> snapshots_to_go(const Map& map, const Departure& departure
 }
 
 // The destination cannot tell by the age of the volume.
-std::map<std::string, std::string> moved_tags(const Map& map, const Volume& row) {
+std::map<std::string, std::string> moved_tags(const Map& map, const Departure& departure,
+                                              const Volume& row) {
   std::map<std::string, std::string> tags = row.tags;
   if (prefers_large_sectors(map, row)) tags.try_emplace(sector_size_tag, large_sectors_preferred);
   if (map.cluster.feature_level >= level_of_locks) tags.erase(lock_tag);  // it has its own clock
+  if (departure.template_name.empty() || map.cluster.feature_level < level_of_whole_histories)
+    return tags;
+  // As api::template_tag and care::tag::home, which name a template of this member.
+  for (const char* const key : {"clone-template", "sp-home"})
+    if (tags.contains(key)) tags[key] = departure.template_name;
   return tags;
 }
 
@@ -215,7 +230,7 @@ MovedRow moved_row(const Map& map, const Departure& departure, VolumeId id, Volu
           .created_ms = row.created_ms,
           .delete_at_s = frozen ? map.lineages.at(id).delete_at_s : 0,
           .limits = row.limits,
-          .tags = moved_tags(map, row),
+          .tags = moved_tags(map, departure, row),
           .tenant = row.tenant,
           .temporary = row.temporary};
 }

@@ -131,11 +131,25 @@ Status create_template(Draft& draft, const PutTemplate& command) {
   return {};
 }
 
+// As api::template_tag and care::tag::home: where the clones and the volume of a snapshot belong.
+void rename_template_in_tags(Draft& draft, const std::string& from, const std::string& to) {
+  constexpr uint32_t level_of_renamed_tags = 12;
+  if (draft.map().cluster.feature_level < level_of_renamed_tags) return;
+  for (const std::string key : {"clone-template", "sp-home"}) {
+    std::vector<VolumeId> users;
+    for (const auto& [id, volume] : draft.map().volumes)
+      if (const auto tag = volume.tags.find(key); tag != volume.tags.end() && tag->second == from)
+        users.push_back(id);
+    for (const VolumeId id : users) draft.edit<Volume>(id).tags[key] = to;
+  }
+}
+
 void rename_template(Draft& draft, const std::string& from, const std::string& to) {
   Template row = *draft.find<Template>(from);
   row.name = to;
   draft.erase<Template>(from);
   rename_template_of_tenants(draft, from, to);
+  rename_template_in_tags(draft, from, to);
   draft.edit<AllocationGroup>(row.group).template_name = to;
   draft.edit<Template>(to) = std::move(row);
   std::vector<VolumeId> users;

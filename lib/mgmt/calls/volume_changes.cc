@@ -93,8 +93,9 @@ std::string home_of_clone(Context& context, const VolumeCreate& request, const m
     faults.fault(fmt::format("template: the tenant may not use '{}'; name another", home));
   if (home == source.template_name) return home;
   if (!map.templates.contains(home))
-    faults.missing(fmt::format("template '{}', which the tag {} of '{}' names, does not exist",
-                               home, template_tag, shown_name(map, source)));
+    faults.missing(
+        fmt::format("template '{}', which the tag {} of '{}' names, does not exist; name another",
+                    home, template_tag, shown_name(map, source)));
   return home;
 }
 

@@ -1,5 +1,6 @@
 // Recovery points and their copies, while volumes are renamed, restored and used in between.
 #include <doctest/doctest.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 
@@ -94,6 +95,57 @@ TEST_CASE("a point that the site refuses to name does not hold up newer ones") {
   REQUIRE(fails_with(sites.send(sites.potsdam), "are not one complete point"));
   const std::string slot = sites.send_points(sites.potsdam);
   CHECK(sites.read(sites.rome, "berlin:data@vc-" + slot) == 1);
+}
+
+TEST_CASE("the snapshots that name a template for their clones follow when it is renamed") {
+  TwoSites sites("vmid=1");
+  ModelSite& berlin = sites.berlin;
+  sites.post(berlin, "VolumeTemplateCreate",
+             R"({"name":"home","placeAll":"all","replication":1,"minCopies":1,"diskSets":4})");
+  sites.create(berlin, "db");
+  for (const std::string name : {"home", "all"})
+    sites.post(berlin, "VolumeSnapshot/db",
+               fmt::format(R"({{"name":"of-{0}","tags":{{"sp-home":"{0}","mine":"{0}"}}}})", name));
+  sites.post(berlin, "SnapshotUpdate/of-home", R"({"template":"home"})");
+  sites.post(berlin, "VolumeTemplateUpdate/home", R"({"rename":"fast"})");
+  const auto tag = [&](const char* snapshot, const char* key) {
+    return berlin.cluster.map().find_volume(snapshot)->tags.at(key);
+  };
+  CHECK_EQ(tag("of-home", "sp-home"), "fast");
+  CHECK_EQ(tag("of-home", "mine"), "home");
+  CHECK_EQ(tag("of-all", "sp-home"), "all");
+  sites.post(berlin, "VolumeCreate", R"({"name":"clone","parent":"of-home"})");
+  berlin.cluster.settle(true);
+  CHECK_EQ(berlin.cluster.map().find_volume("clone")->template_name, "fast");
+}
+
+TEST_CASE("a move to a template of another member sends the clones of its snapshots there") {
+  TwoSites sites("vmid=1");
+  sites.create(sites.berlin, "db");
+  sites.post(sites.berlin, "VolumeSnapshot/db",
+             R"({"name":"old","tags":{"sp-home":"only-here","clone-template":"only-here"}})");
+  const auto moved = move_to_member(sites.berlin.cluster, sites.potsdam.cluster,
+                                    sites.berlin.cluster.map().find_volume("db")->id, "all");
+  REQUIRE_EQ(trouble(cli::checked(moved)), "");
+  CHECK_EQ(sites.potsdam.cluster.map().find_volume("old")->tags.at("sp-home"), "all");
+  sites.post(sites.potsdam, "VolumeCreate", R"({"name":"clone","parent":"old"})");
+}
+
+TEST_CASE("a move tells apart the points of two members also on a lower tier") {
+  TwoSites sites("vmid=1");
+  const map::Map& map = sites.berlin.cluster.map();
+  for (const auto& [name, member] : {std::pair{"moves", "143t.b"}, {"stays", "1fi1.b"}}) {
+    sites.create(sites.berlin, name);
+    sites.post(sites.berlin, fmt::format("VolumeSnapshot/{}", name),
+               fmt::format(R"({{"name":"of-{}","tags":{{"vc-entity":"vmid:9","vc-slot":"same",)"
+                           R"("vc-of":"1","vc-volume":"{}","sp-copy":"{}.7.1800000000"}}}})",
+                           name, map::global_id_text(map, map.find_volume(name)->id), member));
+  }
+  const auto moved = move_to_member(sites.berlin.cluster, sites.potsdam.cluster,
+                                    map.find_volume("moves")->id, "all");
+  REQUIRE_EQ(trouble(cli::checked(moved)), "");
+  CHECK(sites.read(sites.potsdam, "of-moves") == 1);
+  CHECK(sites.read(sites.berlin, "of-stays") == 1);
 }
 
 TEST_CASE("points that no policy prunes do not move to a member that would prune them") {
