@@ -5,6 +5,7 @@
 #include "api/fields.h"
 #include "backup/volumecare/freezing.h"
 #include "cluster/map/volume_guards.h"
+#include "mgmt/requests/moving.h"
 
 namespace sp::year {
 
@@ -50,7 +51,10 @@ std::string Customers::check(const ModelSite& site) const {
       if (owner != guest.customer && (owner != 0 || !guest.may_lack_tenant))
         return fmt::format("{} of customer {} belongs to customer {} at {}", row->name,
                            guest.customer, owner, site.name);
-      if (map.groups.at(row->group).copies < guest.copies)
+      // After a revert to a lower tier, a volume has the copies of that tier until it is back.
+      const std::string& home =
+          row->template_name == "cold" ? mgmt::destination_of(map, *row) : row->template_name;
+      if (map.groups.at(map.templates.at(home).group).copies < guest.copies)
         return fmt::format("{} has lost a copy at {}", row->name, site.name);
     }
   }

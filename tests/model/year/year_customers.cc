@@ -243,10 +243,26 @@ void Year::switch_guests(Place& /*place*/) {
 void Year::fail_guests_over(Place& /*place*/) {
   Place &from = *guests_run_at_, &to = other_than(from);
   const auto running = guests_at(*from.site);
+  const Picture before = picture();
   if (!fail_plan_over(from, "fail guests over", guests_plan)) return;
   guests_run_at_ = &to;
+  const std::vector<SeenPoint> points = points_at(*to.site);
+  // It learns of a deletion only with a point, so it starts a machine that it has given away.
+  for (const auto& [machine, volumes] : guests_at(*to.site)) {
+    const auto has_arrived = [machine = machine](const SeenPoint& one) {
+      return one.machine == machine && one.received;
+    };
+    if (!before.contains(machine) && std::ranges::none_of(points, has_arrived))
+      note_restored(to, machine);
+  }
   for (const auto& [machine, volumes] : running) {
     if (!customers_.guests.at(machine).is_in_plan) continue;
+    // A site that has had no room for any point of a machine does not know of it.
+    if (std::ranges::count(points, machine, &SeenPoint::machine) == 0) {
+      if (data_of(picture()[machine]) != data_of(before.at(machine)))
+        fail(fmt::format("machine {} has neither failed over nor stayed", machine));
+      continue;
+    }
     note_restored(to, machine);
     if (guests_at(*from.site).contains(machine) || !guests_at(*to.site).contains(machine))
       fail(fmt::format("machine {} has not failed over", machine));
