@@ -223,7 +223,11 @@ std::string Oracle::check_findings(ModelSite& site) {
       const bool is_frozen = std::ranges::any_of(pair.second, [](const map::Volume* row) {
         return row->tags.contains(care::tag::frozen);
       });
-      if ((mentions(care, shown) && !is_frozen) || std::ranges::any_of(facts->lags, is_its))
+      check::Verdict rest = care;  // the points that it has keep their policy, with its lower tier
+      std::erase_if(rest.items, [](const check::Item& item) {
+        return item.text.find(": its older points ") != std::string::npos;
+      });
+      if ((mentions(rest, shown) && !is_frozen) || std::ranges::any_of(facts->lags, is_its))
         return shown + " wants no points, and has a finding";
       continue;
     }
