@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 #include <tuple>
+#include <utility>
 
 #include "cluster/map/band_rules.h"
 #include "cluster/map/fault_sets.h"
@@ -254,6 +255,35 @@ class ColumnPlacer {
     for (int position = 0; position < width_; ++position)
       if (row[position].at == nowhere) put(row, position, best_for(row, position));
     while (move_apart(row, false) || move_apart(row, true)) {
+    }
+    if (map_.cluster.feature_level >= level_of_untangled_columns)
+      for (int position = 0; position < width_; ++position) untangle(row, position);
+  }
+
+  // A column that is still in the fault set to which this one goes, and leaves it.
+  int leaves_for(const Row& row, int position) const {
+    if (row[position].at == nowhere) return nowhere;
+    const int goal = spots_[row[position].at].fault_set;
+    if (row[position].held_in == goal) return nowhere;
+    for (int other = 0; other < width_; ++other)
+      if (row[other].held_in == goal && row[other].at != nowhere &&
+          spots_[row[other].at].fault_set != goal)
+        return other;
+    return nowhere;
+  }
+
+  // Of columns that wait for each other in a circle, the first to arrive would share a fault set.
+  // So each takes the disk that was meant for the one before it, in its own fault set.
+  void untangle(Row& row, int first) {
+    std::vector<int> circle{first};
+    for (int next = leaves_for(row, first); next != first; next = leaves_for(row, next)) {
+      if (next == nowhere || std::ssize(circle) == width_) return;
+      circle.push_back(next);
+    }
+    int spot = row[circle.back()].at;
+    for (const int position : circle) {
+      const int given = std::exchange(spot, row[position].at);
+      put(row, position, given);
     }
   }
 

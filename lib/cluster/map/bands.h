@@ -15,6 +15,9 @@
 
 namespace sp::map {
 
+// From here on, no columns exchange their fault sets, which would crowd the band meanwhile.
+constexpr uint32_t level_of_untangled_columns = 12;
+
 struct Leads {
   std::vector<std::vector<DiskId>> wanted;  // by band and position; 0: there is no disk
   std::string warning;                      // columns share a fault set; empty when all is well

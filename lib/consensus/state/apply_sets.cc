@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/map/band_rules.h"
+#include "cluster/map/bands.h"
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/group_placement.h"
 #include "cluster/map/outdated_disks.h"
@@ -265,6 +266,16 @@ void place_moved_disks(Draft& draft, const DisksBefore& before) {
               is_resized(draft.map(), disk.first, disk.second.capacity_bytes));
     };
     if (std::any_of(before.begin(), before.end(), is_moved)) groups.insert(name);
+  }
+  // A disk that has left its placement group may still hold columns.
+  for (const auto& [disk, was] : before) {
+    if (draft.map().cluster.feature_level < level_of_untangled_columns ||
+        fault_set_of(draft.map(), disk) == was.fault_set)
+      continue;
+    for (const Column& column : columns_on(draft.map(), disk)) {
+      const std::string& name = draft.find<AllocationGroup>(column.band.group)->template_name;
+      groups.insert(draft.find<Template>(name)->place_all);
+    }
   }
   if (groups.empty()) return;
   SP_PROBE(state_disk_moved_to_other_node);

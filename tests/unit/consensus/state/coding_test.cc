@@ -1,6 +1,7 @@
 // Codings and bands under all commands that change disks, sets and templates.
 #include "cluster/map/balance.h"
 #include "cluster/map/band_rules.h"
+#include "cluster/map/bands.h"
 #include "cluster/map/fault_sets.h"
 #include "cluster/map/group_placement.h"
 #include "cluster/map/loss_rules.h"
@@ -132,6 +133,11 @@ class Banded {
           if (named != 0 && !map_.disks.contains(named)) return "it names a disk that is gone";
         if (at >= data_columns(row) || wanted == 0) continue;
         const DiskId leader = map_.sets.at(set_of_band(id, data_columns(row), at)).target[0];
+        // A drained disk keeps its copy while the set would be crowded without it.
+        const auto care = map_.disk_care.find(leader);
+        if (map_.cluster.feature_level >= level_of_healing && care != map_.disk_care.end() &&
+            care->second.drain == Drain::on)
+          continue;
         if (leader != wanted && (leader != held || !map_.disk_serves(held)))
           return "a set is led by another disk than that of its column";
       }
@@ -153,15 +159,18 @@ ChangeTemplate changed_template(const Banded& cluster, const std::function<void(
 // Anything that happens to disks, nodes and codings, in any order.
 class BandWalk {
  public:
-  explicit BandWalk(uint64_t seed)
+  BandWalk(uint64_t seed, uint32_t level)
       : state_(seed),
         data_(static_cast<uint8_t>(seed % 8 == 7 ? 8 : 2 << seed % 2)),
         nodes_(static_cast<NodeId>(data_ + 2 + below(3))),
         cluster_(nodes_, 1 + below(2), 8u << below(2)) {
+    if (level > level_of_coding) cluster_.done(RaiseFeatureLevel{level});
     cluster_.done(SetCoding{coded, data_});
   }
 
-  void run() {
+  // Yields how often a second placement has still moved a copy to an emptier disk.
+  uint64_t run() {
+    uint64_t improvements = 0;
     for (int round = 0; round < 3; ++round) {
       for (int step = 0; step < 14; ++step) anything();
       mend();
@@ -171,8 +180,10 @@ class BandWalk {
       for (const auto& [id, row] : map().bands) REQUIRE((row.columns == row.wanted));
       if (!map().codings.contains(coded)) continue;
       cluster_.placement_changes();
+      improvements += cluster_.placement_changes() ? 1 : 0;
       REQUIRE_FALSE(cluster_.placement_changes());
     }
+    return improvements;
   }
 
  private:
@@ -235,11 +246,22 @@ class BandWalk {
     attempt(RetargetSets{{wanted}});
     if (below(2) == 0) attempt(RetargetSets{stop_moves(map(), 0)});
   }
+  // At old levels, columns may exchange their fault sets, and one of them has to be the first.
+  bool is_in_old_circle(const Band& row, size_t first) const {
+    if (map().cluster.feature_level >= level_of_untangled_columns) return false;
+    std::set<std::string> goals{fault_set_of(map(), row.wanted[first])};
+    for (size_t round = 0; round < row.columns.size(); ++round)
+      for (size_t at = 0; at < row.columns.size(); ++at)
+        if (goals.contains(fault_set_of(map(), row.columns[at])))
+          goals.insert(fault_set_of(map(), row.wanted[at]));
+    return goals.size() > 1 && goals.contains(fault_set_of(map(), row.columns[first]));
+  }
   // On its way to fault sets of its own a band never stands less than before.
   void fill_some() {
     for (const auto& [id, row] : map().bands) {
       const auto at = static_cast<uint8_t>(below(row.columns.size()));
-      const int before = is_crowded(map(), row.wanted) ? -1 : losses_left(map(), row);
+      const bool must_crowd = is_crowded(map(), row.wanted) || is_in_old_circle(row, at);
+      const int before = must_crowd ? -1 : losses_left(map(), row);
       const bool served = map().disk_serves(row.columns[at]);
       if (cluster_.fill(id, at).ok() && served) REQUIRE_GE(losses_left(map(), row), before);
     }
@@ -502,8 +524,20 @@ TEST_CASE("coding: balancing moves columns from a full disk, and they do not com
 TEST_CASE("coding: after any commands each band is whole again, where the disks allow it") {
   const char* const asked = std::getenv("SP_BAND_WALKS");
   const uint64_t walks = asked != nullptr ? std::strtoull(asked, nullptr, 10) : 40;
-  for (uint64_t seed = 0; seed < walks; ++seed) {
+  for (const uint32_t level : {level_of_coding, uint32_t{Versions().feature_level_newest}}) {
+    CAPTURE(level);
+    uint64_t improvements = 0;
+    for (uint64_t seed = 0; seed < walks; ++seed) {
+      CAPTURE(seed);
+      improvements += BandWalk(seed * 0x10001, level).run();
+    }
+    CHECK_LE(improvements, walks / 5000);
+  }
+}
+
+TEST_CASE("coding: no column waits for one that waits for it") {
+  for (const uint64_t seed : {4370, 8586, 16857}) {
     CAPTURE(seed);
-    BandWalk(seed * 0x10001).run();
+    BandWalk(seed * 0x10001, Versions().feature_level_newest).run();
   }
 }
