@@ -11,6 +11,7 @@
 #include "cluster/map/busy.h"
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/directory_rules.h"
+#include "cluster/map/target_rules.h"
 #include "cluster/map/volume_guards.h"
 #include "mgmt/calls/machine_checks.h"
 #include "mgmt/planning/holdings.h"
@@ -191,6 +192,21 @@ Task<Status> detach_for_deletion(Context& context, VolumeId id, const VolumeDele
   return reassign(context, detach);
 }
 
+Reply detach_and_delete(Context& context, VolumeId id, VolumeDelete request) {
+  // Force also holds against a client that attaches while the others are fenced.
+  const uint32_t detaches = request.on_attached == "detachForce" ? forced_detaches_max
+                            : request.on_attached == "detach"    ? 1
+                                                                 : 0;
+  for (uint32_t n = 0; n < detaches && user_of(context.map(), id) != nullptr; ++n)
+    SP_AWAIT_CHECK(detach_for_deletion(context, id, request));
+  SP_AWAIT_CHECK(wait_until_detached(context, id, detaches != 0));
+  const auto deletion = [&context, id, at_once = request.now] {
+    return commit_deletion(context, id, deletion_of(context, id, at_once));
+  };
+  const std::vector<VolumeId> deleted(1, id);
+  SP_AWAIT_RETURN(instead_of_moves(context, deleted, deletion));
+}
+
 // Deletes what was found. If nothing was found, a request with `now` and an id deletes out of the
 // trash. A name never does, because a repeated request would then take an older namesake too.
 Reply delete_named(Context& context, Result<const map::Volume*> found, Kind kind,
@@ -213,18 +229,13 @@ Reply delete_named(Context& context, Result<const map::Volume*> found, Kind kind
   SP_CO_CHECK(faults.finish());
   const VolumeId id = (*found)->id;
   SP_CO_CHECK(check_command(context, deletion_of(context, id, request.now)));
-  // Force also holds against a client that attaches while the others are fenced.
-  const uint32_t detaches = request.on_attached == "detachForce" ? forced_detaches_max
-                            : request.on_attached == "detach"    ? 1
-                                                                 : 0;
-  for (uint32_t n = 0; n < detaches && user_of(context.map(), id) != nullptr; ++n)
-    SP_AWAIT_CHECK(detach_for_deletion(context, id, request));
-  SP_AWAIT_CHECK(wait_until_detached(context, id, detaches != 0));
-  const auto deletion = [&context, id, at_once = request.now] {
-    return commit_deletion(context, id, deletion_of(context, id, at_once));
-  };
-  const std::vector<VolumeId> deleted(1, id);
-  SP_AWAIT_RETURN(instead_of_moves(context, deleted, deletion));
+  SP_AWAIT_VALUE(auto answer, detach_and_delete(context, id, request));
+  // An export can come between the two.
+  if (!answer.ok() && answer.error().code() != Code::timed_out && context.has_changed() &&
+      map::is_exported(context.map(), id))
+    co_return Error(Code::timed_out,
+                    "a part of the change was made, and this was not: " + answer.error().message());
+  co_return answer;
 }
 
 Reply volume_delete(Context& context, VolumeDelete request, Fields& faults) {

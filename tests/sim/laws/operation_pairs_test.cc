@@ -27,6 +27,8 @@ class Running {
   bool is(Reply::Kind kind) const { return is_answered() && (*reply_)->kind == kind; }
   bool may_be_done() const { return !is(Reply::Kind::refused) || was_unknown_; }
   bool may_be_undone() const { return !is(Reply::Kind::done); }
+  // A forced deletion cannot give the volume back to its holders, and has to say that.
+  bool admits_lost_holders() const { return operation.takes_holders_first && was_unknown_; }
   std::string text() const {
     return fmt::format("{}: {}", operation.name, is(Reply::Kind::done) ? "done" : (*reply_)->text);
   }
@@ -78,11 +80,13 @@ std::set<std::string> outcomes_of(const Picture& before, const Running& first,
   Picture abandoned = before;
   abandoned.writer = abandoned.reader = "";
   const bool takes = first.operation.takes_holders_first || second.operation.takes_holders_first;
+  const bool admits = first.admits_lost_holders() || second.admits_lost_holders();
   std::set<std::string> outcomes;
   const auto add = [&](const std::array<const Running*, 2>& order) {
     for (const Picture& picture : after_both(before, order)) outcomes.insert(picture.text());
     for (const Picture& picture : after_both(abandoned, order))
-      if (takes && picture.volume.place != Picture::Place::listed) outcomes.insert(picture.text());
+      if (admits || (takes && picture.volume.place != Picture::Place::listed))
+        outcomes.insert(picture.text());
   };
   add({&first, &second});
   if (!is_in_order) add({&second, &first});
@@ -114,6 +118,8 @@ Status is_whole_or_nothing(Case& one, const std::string& after, const Operation&
                            const Operation& second_operation) {
   Stage stage(one);
   SP_CHECK(stage.build());
+  if (first_operation.needs_targets || second_operation.needs_targets)
+    SP_CHECK(stage.start_targets());
   Picture before;
   SP_CHECK(go_through(stage, after, before));
 

@@ -82,7 +82,13 @@ void needs_volume(Picture& p) {
   p.is_possible &= p.volume.place == Place::listed && !p.volume.is_snapshot;
 }
 
-void needs_no_holder(Picture& p) { p.is_possible &= p.writer.empty() && p.reader.empty(); }
+void needs_no_writer(Picture& p) { p.is_possible &= p.writer.empty() && !p.is_exported; }
+
+void needs_no_holder(Picture& p) {
+  needs_no_writer(p);
+  p.is_possible &= p.reader.empty();
+}
+
 void lose_holders(Picture& p) { p.writer = p.reader = ""; }
 void lose_writer(Picture& p) { p.writer = ""; }
 void keep_all(Picture& /*picture*/) {}
@@ -294,7 +300,7 @@ std::vector<Operation> operations_of_holders() {
        attaches("guest", writes, false),
        [](Picture& p) {
          needs_volume(p);
-         p.is_possible &= p.writer.empty();
+         needs_no_writer(p);
          p.writer = "guest";
        },
        {"", "slow move"}},
@@ -307,6 +313,7 @@ std::vector<Operation> operations_of_holders() {
        [](Picture& p) {
          needs_volume(p);
          lose_holders(p);
+         needs_no_writer(p);
          p.writer = "heir";
        },
        {"attach"}},
@@ -330,6 +337,32 @@ std::vector<Operation> operations_of_holders() {
   };
 }
 
+std::vector<Operation> operations_on_exports() {
+  return {
+      {.name = "export",
+       .start = posts("SpTargetExport", R"({"volumes":["~%"],"group":"iscsi","allHosts":true})"),
+       .effect =
+           [](Picture& p) {
+             p.is_possible &= p.volume.place == Place::listed && p.writer.empty();
+             p.is_exported = true;
+           },
+       .after = {"", "slow move"},
+       .needs_targets = true},
+      {.name = "move the export",
+       .start = posts("SpTargetMove/~%", "{}"),
+       .effect = [](Picture& p) { p.is_possible &= p.is_exported; },
+       .after = {"export"},
+       .needs_holder = true,
+       .needs_targets = true},
+      {.name = "end the export",
+       .start = posts("SpTargetUnexport", R"({"volumes":["~%"]})"),
+       .effect = [](Picture& p) { p.is_exported = false; },
+       .after = {"export"},
+       .needs_holder = true,
+       .needs_targets = true},
+  };
+}
+
 }  // namespace
 
 const std::vector<Operation>& operations() {
@@ -337,7 +370,7 @@ const std::vector<Operation>& operations() {
     std::vector<Operation> rows;
     for (const auto& part :
          {operations_on_rows(), operations_on_snapshots(), operations_that_move(),
-          operations_on_copies(), operations_of_holders()})
+          operations_on_copies(), operations_of_holders(), operations_on_exports()})
       rows.insert(rows.end(), part.begin(), part.end());
     return rows;
   }();

@@ -31,6 +31,7 @@ struct Operation {
   std::function<bool(const map::Map&)> is_halfway{};
   bool takes_holders_first = false;  // and then deletes, so another operation fits in between
   bool is_only_first = false;        // as the second, it would repeat another row or do nothing
+  bool needs_targets = false;
 };
 
 const std::vector<Operation>& operations();

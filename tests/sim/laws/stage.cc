@@ -40,10 +40,10 @@ std::string Picture::text() const {
   std::multiset<std::string> rows{stage_row_text(old)};
   for (const Row& row : others) rows.insert(stage_row_text(row));
   const bool is_gone = volume.place == Place::gone;
-  return fmt::format("{} iops {}/{}, tenant '{}', writer '{}', reader '{}'; {} of {} copies; {}",
+  return fmt::format("{} iops {}/{}, tenant '{}', writer '{}', reader '{}'{}; {} of {} copies; {}",
                      stage_row_text(volume), is_gone ? 0 : iops, is_gone ? 0 : write_iops,
-                     is_gone ? "" : tenant, writer, reader, min_copies, copies,
-                     fmt::join(rows, ""));
+                     is_gone ? "" : tenant, writer, reader, is_exported ? ", exported" : "",
+                     min_copies, copies, fmt::join(rows, ""));
 }
 
 ClusterSetup Stage::setup() {
@@ -79,6 +79,12 @@ Status Stage::build() {
   global_id_ = list.elements()[0]["globalId"].text_or_empty();
   volume = static_cast<VolumeId>(list.elements()[0]["visibleVolumeId"].integer_or_zero());
   return {};
+}
+
+Status Stage::start_targets() {
+  targets_.emplace(one.cluster, TargetServices::Options{{map::Protocol::iscsi}});
+  const std::string wrong = targets_->set_up();
+  return wrong.empty() ? Status() : broken(wrong);
 }
 
 Holder& Stage::add_holder(const std::string& name, map::Rights rights) {
@@ -127,6 +133,18 @@ Status Stage::check_holders() {
   return {};
 }
 
+Status Stage::end_export(Picture& picture) {
+  if (!targets_) return {};
+  SP_CHECK(eventually([this] {
+    const std::string wrong = targets_->unsettled();
+    return wrong.empty() ? Status() : broken(wrong);
+  }));
+  SP_TRY(const api::Value exports, one.get("SpTargetExports"));
+  picture.is_exported = !exports.elements().empty();
+  if (picture.is_exported) SP_CHECK(one.post("SpTargetUnexport", with_id(R"({"volumes":["~%"]})")));
+  return {};
+}
+
 Status Stage::read_content(const api::Value& listed, Picture::Row& row) {
   SP_CHECK(
       visitor_->attach("~" + listed["visibleVolumeId"].text_or_empty(), map::Rights::read_only));
@@ -146,6 +164,7 @@ Result<Picture> Stage::take_picture() {
   SP_CHECK(one.await_ok(stage_patience));
   Picture picture{.others = {}};
   picture.volume.place = picture.old.place = Picture::Place::gone;
+  SP_CHECK(end_export(picture));
   SP_TRY(const api::Value work, one.get("VolumeTemplateDescribe/work"));
   picture.copies = work["replication"].integer_or_zero();
   picture.min_copies = work["minCopies"].integer_or_zero();

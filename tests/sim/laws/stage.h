@@ -6,6 +6,7 @@
 #pragma once
 #include <deque>
 
+#include "sim/cluster/target_services.h"
 #include "sim/laws/holder.h"
 #include "sim/workload/visitor.h"
 
@@ -28,6 +29,7 @@ struct Picture {
   int64_t copies = 3, min_copies = 2;  // of the template "work"
   std::string tenant;
   std::string writer, reader;  // the names of the holders that are served
+  bool is_exported = false;    // and served by one target service
   bool is_possible = true;     // else an operation has succeeded that had to be refused
 
   std::string text() const;  // equal for equal pictures
@@ -38,12 +40,13 @@ class Stage {
   explicit Stage(Case& on) : one(on) {}
   static ClusterSetup setup();
   Status build();
+  Status start_targets();  // iSCSI on nodes 1 and 2, as the group "iscsi"
 
   Holder& add_holder(const std::string& name, map::Rights rights);
   Holder* holder(map::Rights rights);           // null: nobody with these rights holds the volume
   std::string with_id(std::string text) const;  // '%' stands for the global id of the volume
 
-  // When all has come to rest. It ends the holders, and brings back what is in the trash.
+  // When all has come to rest. It ends holders and export, and brings back what is in the trash.
   Result<Picture> take_picture();
   // Everything can be deleted, and then the disks are empty.
   Status clear();
@@ -55,6 +58,7 @@ class Stage {
   Status fill(const std::string& name, uint64_t objects, uint64_t stamp);
   Status eventually(const std::function<Status()>& check);
   Status check_holders();
+  Status end_export(Picture& picture);
   Status read_content(const api::Value& listed, Picture::Row& row);
   Status delete_all();
   Status check_disks_empty();
@@ -62,6 +66,7 @@ class Stage {
   std::string global_id_;
   std::deque<Holder> holders_;
   std::optional<Visitor> visitor_;
+  std::optional<TargetServices> targets_;
 };
 
 }  // namespace sp::sim::laws
