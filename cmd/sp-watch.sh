@@ -498,7 +498,7 @@ trial() {
     await_delivery "$way" 1
     # The counter includes the calls of the watchdog, of which at most one falls into a trial.
     if [ "$way" = pager ]; then
-      raise_trial PagerTrial "$id" 1
+      raise_trial PagerTrial "$id" 0 # Alertmanager shortens an alarm only to a time that has passed
       await_delivery pager 2
     fi
     say "the trial alarm was delivered by $way"
