@@ -91,7 +91,11 @@ Status check_keeps_machine(const map::Map& map, const CheckStep& step, Safeguard
   std::set<std::string> checked;
   for (const map::MovedRow& moved : manifest.rows) {
     if (moved.is_snapshot) continue;
-    const care::Row row{.name = moved.name,
+    // Its origin and age decide whether a machine here takes it for a disk that was added.
+    const care::Row row{.serial = UINT64_MAX,
+                        .name = moved.name,
+                        .global_id = map::global_id_text(moved.born_in, moved.born_as),
+                        .created_s = moved.created_ms / 1000,
                         .tags = {moved.tags.begin(), moved.tags.end()},
                         .tenant = map::owner_named(map, moved.tenant)};
     const std::string label = care::entity_of(row, config.groups);

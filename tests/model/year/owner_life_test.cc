@@ -33,6 +33,19 @@ std::string tenant_at(const ModelSite& site, const std::string& volume) {
   return row == nullptr ? "no volume" : row->tenant;
 }
 
+TEST_CASE("a machine without an owner does not move to one that would take it for a new disk") {
+  TwoSites sites("tag:app=shop");
+  const auto move = [&](const char* name) {
+    const VolumeId id = sites.berlin.cluster.map().find_volume(name)->id;
+    return cli::checked(move_to_member(sites.berlin.cluster, sites.potsdam.cluster, id, "all"));
+  };
+  sites.create(sites.berlin, "restored", std::string(in_lab) + R"(,"vc-owner":"0:acme")");
+  REQUIRE_EQ(trouble(move("restored")), "");
+  sites.pass(std::chrono::hours(1));
+  sites.create(sites.berlin, "stranger", in_lab);
+  CHECK(fails_with(move("stranger"), "would become one virtual machine"));
+}
+
 TEST_CASE("a point that has the machines of two clouds restores only the one that is named") {
   TwoSites sites("tag:app=shop");
   sites.create(sites.berlin, "office", in_office);
