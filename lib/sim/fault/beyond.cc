@@ -339,10 +339,12 @@ bool Beyond::damage_copies(BlockKey block) {
   std::vector<std::pair<std::string, uint64_t>> places;
   for (auto& node : cluster_.nodes) {
     for (size_t i = 0; node.server && i < node.server->disks.size(); ++i) {
-      if (!contains(row.acting, node.server->disks[i]) || !node.server->server) continue;
+      if (!node.server->server) continue;
       store::Store* const store = node.server->server->store(node.server->disks[i]);
       if (store == nullptr) continue;
       const auto location = store::locate(*store, object, within);
+      // A former copy would repair it.
+      if (location && !contains(row.acting, node.server->disks[i])) return false;
       if (location && location->proven)
         places.emplace_back(node.server->paths[i], location->device_offset);
     }
