@@ -177,9 +177,6 @@ if [ -n "${WRITER:-}" ]; then
   same "$(upload small --rclone-config writer.conf)" increment "the upload without the right to delete"
   exposure() { { rows sp-backup check vault "$@" 2>/dev/null || true; } | cut -f2- | xargs; }
   same "$(exposure --rclone-config writer.conf)" "allowed denied none exposed" "credentials that may overwrite"
-  store backend versioning "$BUCKET" Enabled >/dev/null
-  same "$(exposure --rclone-config writer.conf)" "allowed denied kept safe" "the same with versions"
-  same "$(exposure)" "allowed allowed deletable exposed" "credentials that may delete versions"
 fi
 
 echo "a prune keeps the point of an unfinished fetch"
@@ -244,3 +241,11 @@ same "$(upload vmid=17 --rclone-config other.conf)" increment "the upload over S
 refused 2 'several clusters' sp-backup extract vault vmid=17 latest two
 sp-backup extract vault vmid=17 latest two --rclone-config other.conf --cluster "$(sp-volume list --json | jq -r '.[0].globalId | sub("[.][^.]*$"; "")')" >/dev/null
 cmp data two/data.raw
+
+# Last, because SeaweedFS 4.18 then answers for a folder as for an object, and crypt lists nothing.
+if [ -n "${WRITER:-}" ]; then
+  echo "a bucket with versions"
+  store backend versioning "$BUCKET" Enabled >/dev/null
+  same "$(exposure --rclone-config writer.conf)" "allowed denied kept safe" "the same with versions"
+  same "$(exposure)" "allowed allowed deletable exposed" "credentials that may delete versions"
+fi
