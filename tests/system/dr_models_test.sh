@@ -62,9 +62,14 @@ lose() {
   touch "$dir/$1.lost"
   cluster "${number[$1]}" kill all >/dev/null
 }
+# It is not healthy yet, because the volumes of its plans wait for the other site.
 bring_back() {
+  local until=$((SECONDS + 60))
   cluster "${number[$1]}" start all >/dev/null
-  quietly "$1" sp-status --wait healthy
+  until [ "$(on "$1" sp-status --json 2>/dev/null | jq -r '[.warnings[] | select(.severity != "note").code] - ["REQUESTS-WAIT"] | unique | join(" ")')" = PLAN-HELD ]; do
+    [ $SECONDS -lt $until ] || fail "$1 does not come back: $(on "$1" sp-status)"
+    sleep 0.2
+  done
   rm "$dir/$1.lost"
 }
 switch() { # plan, from, to

@@ -146,6 +146,7 @@ class HostRig {
     setup.networks = networks;
     setup.keep_log = false;
     setup.log_entries_kept = 2000;
+    setup.snapshot_bytes = 2 << 20;  // for a thousand hosts
     return setup;
   }
 };
