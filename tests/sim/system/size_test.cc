@@ -81,7 +81,11 @@ void look_up(LargeSystem& rig, uint64_t count) {
 
 void look_up_without(LargeSystem& rig, size_t down, uint64_t count) {
   rig.end_member(down);
-  const Lookups first(rig, count, down), later(rig, count + 1, down);
+  const io::Instant known_to_all = rig.world().now() + io::Duration(7s);
+  const Lookups first(rig, count, down);
+  // Of many members, some have not asked it yet. They wait for the word of those that watch it.
+  if (rig.size() > 13) rig.until([&] { return rig.world().now() >= known_to_all; });
+  const Lookups later(rig, count + 1, down);
   REQUIRE_GT(first.unreachable.count, 0);
   REQUIRE_GT(later.unreachable.count, 0);
   CHECK_LT(in_ms(first.unreachable.longest), 5500);
