@@ -220,8 +220,11 @@ test_shutdown() {
   step "so does the shutdown by a UPS"
   must 5 'cp file /srv/web1/again'
   shut_down_and_start "$(guide '--shutdown --yes --force')"
-  wait_for "on 5 '[ -b /dev/storpool/fs5 ]'"
-  must 5 'mount /dev/storpool/fs5 /srv/web1 && cmp file /srv/web1/again'
+  for node in 4 5 6 "$hypervisor"; do
+    wait_for "on $node '[ -b /dev/storpool/fs$node ]'"
+    must "$node" "mount /dev/storpool/fs$node /srv/web1 && cmp file /srv/web1/file"
+  done
+  must 5 'cmp file /srv/web1/again'
 }
 
 test_hypervisor_leaves() {
