@@ -8,9 +8,9 @@ shopt -s inherit_errexit
 . "$(dirname "$0")/one_cluster.sh"
 # shellcheck source=tests/system/browser.sh
 . "$(dirname "$0")/browser.sh"
-volumes=230 full='' started=() looks=2400
+volumes=230 size=256M full='' started=() looks=2400
 case ${1:-} in
-  --full) volumes=10000 full=1 ;;
+  --full) volumes=10000 size=4G full=1 ;; # smaller disks have no room for a copy of that state
   '') ;;
   *) fail "usage: web_test.sh [--full]" ;;
 esac
@@ -34,7 +34,7 @@ while read -r code; do
   grep -q "^  '$code': " "$root/lib/mgmt/web/findings.js" || fail "findings.js has no command for $code"
 done < <(sed -nE 's/^SP_FINDING\(([a-z_]+),.*/\1/p' "$root/lib/api/finding_codes.def" | tr a-z_ A-Z-)
 
-cluster up --size 256M --stat >/dev/null
+cluster up --size "$size" --stat >/dev/null
 start_browser
 token=$(cat "$dir/cluster/token") first=$(active)
 home=$((first % 3 + 1)) other=$(((first + 1) % 3 + 1))
