@@ -242,10 +242,11 @@ refused 2 'several clusters' sp-backup extract vault vmid=17 latest two
 sp-backup extract vault vmid=17 latest two --rclone-config other.conf --cluster "$(sp-volume list --json | jq -r '.[0].globalId | sub("[.][^.]*$"; "")')" >/dev/null
 cmp data two/data.raw
 
-# Last, because SeaweedFS 4.18 then answers for a folder as for an object, and crypt lists nothing.
+# Last, because SeaweedFS 4.18 then answers for a folder as for an object, and crypt can list nothing.
 if [ -n "${WRITER:-}" ]; then
   echo "a bucket with versions"
   store backend versioning "$BUCKET" Enabled >/dev/null
   same "$(exposure --rclone-config writer.conf)" "allowed denied kept safe" "the same with versions"
   same "$(exposure)" "allowed allowed deletable exposed" "credentials that may delete versions"
+  refused 7 'answers for a folder as for an object' sp-backup list vault
 fi

@@ -104,6 +104,11 @@ Error error_of_rclone(const std::string& verb, const std::string& failure) {
         .because(Reason::forbidden);
   if (has_one_of({"AccessDenied", "permission denied", "read-only file system"}))
     return Error(Code::unreachable, text).because(Reason::forbidden);
+  if (has_one_of({"limit to single files", "is a file not a directory"}))
+    return Error(Code::unreachable, text +
+                                        "; the server answers for a folder as for an object, "
+                                        "see versioning in sp-backup(8)")
+        .because(Reason::not_supported);
   if (has_one_of({"unknown flag"}))
     return Error(Code::unreachable,
                  text + "; install rclone 1.56 or later, and 1.60 for the verb check")
@@ -217,8 +222,9 @@ class Rclone final : public stores::ObjectStore {
   }
 
   // S3 would need a request for each object to tell any other time than that of the upload.
+  // With a filter, rclone fails if it takes the folder for an object. Without, it lists nothing.
   Task<Result<Objects>> list(std::string folder, Depth depth) override {
-    Call call{{"lsf", "--format=tsp", "--use-server-modtime", root_ + folder}};
+    Call call{{"lsf", "--format=tsp", "--use-server-modtime", "--exclude=/.none", root_ + folder}};
     if (depth == Depth::all_files) call.words.insert(call.words.end(), {"-R", "--files-only"});
     call.output_bytes_max = listing_bytes_max;
     SP_AWAIT(const std::string text, run(std::move(call)));
