@@ -133,7 +133,8 @@ sp-vcctl clone vmid=1 "${slots[0]}" >/dev/null
 has a-clone a.0
 same "$(template_of a-clone)" hdd "the template of a clone"
 for disk in a b; do sp-volume delete $disk-clone --yes --now >/dev/null; done
-undo=$(sp-vcctl revert vmid=1 "${slots[0]}" --yes --json | jq -r .before)
+undo=$(sp-vcctl revert vmid=1 "${slots[0]}" --yes --json 2>errors | jq -r .before)
+says "a has the copies and the speed of template 'hdd' until"
 same "$(rows sp-vcctl status | cut -f1,2 | xargs)" "vmid=1 p" "the policy on the way back"
 wait_for "sp-vcctl revert vmid=1 '$undo' --yes >/dev/null 2>errors"
 has a "a.$hour"

@@ -107,6 +107,7 @@ class Reverting {
     }
     name_what_stays();
     name_changes_of_size();
+    name_lower_tiers();
     for (const care::Row* const snapshot : snapshots_) {
       if (volume_of(*snapshot) != nullptr) continue;
       // A second volume with its identity would have its recovery points taken for the first one's.
@@ -173,6 +174,19 @@ class Reverting {
       session_.warn(fmt::format("the revert changes the size of {} from {} to {}",
                                 care::shown_volume(*volume), format_size(volume->size_bytes),
                                 format_size(snapshot->size_bytes)));
+    }
+  }
+
+  void name_lower_tiers() {
+    for (const care::Row* const snapshot : snapshots_) {
+      if (!snapshot->tags.contains(care::tag::copy)) continue;
+      const care::Row* const volume = volume_of(*snapshot);
+      if (volume != nullptr && volume->template_name == snapshot->template_name) continue;
+      session_.warn(fmt::format(
+          "{} has the copies and the speed of template '{}' until it has moved back: "
+          "'sp-volume moving' shows the progress",
+          volume != nullptr ? care::shown_volume(*volume) : care::volume_name_of(*snapshot),
+          snapshot->template_name));
     }
   }
 
