@@ -7,10 +7,10 @@
 #include "api/calls/snapshots.h"
 #include "api/calls/volumes.h"
 #include "api/fields.h"
-#include "api/template_tag.h"
 #include "backup/stream/catalogue.h"
 #include "backup/stream/fit.h"
 #include "cluster/map/loss_rules.h"
+#include "cluster/map/snapshot_tags.h"
 #include "platform/base/planted.h"
 #include "platform/base/probe.h"
 #include "platform/base/units.h"
@@ -192,7 +192,7 @@ Task<Result<Landed>> receive_stream(Home& home, std::unique_ptr<replicate::ByteS
   Head head = reader->head();
   if (!SP_PLANTED_BUG(sites_keeps_own_tags_of_sender))
     std::erase_if(head.tags, [](const auto& tag) { return tag.first.starts_with("sp-"); });
-  head.tags.erase(std::string(api::template_tag));
+  head.tags.erase(map::template_tag);
   SP_CO_CHECK(check_head(head));
   if (home.snapshot(head.snapshot, intake.site) != nullptr)
     co_return Error(Code::exists, fmt::format("'{}' is here already", head.name));

@@ -5,11 +5,11 @@
 #include <algorithm>
 
 #include "api/calls/volumes.h"
-#include "api/template_tag.h"
 #include "backup/sites/arrival.h"
 #include "backup/stream/catalogue.h"
 #include "backup/stream/fit.h"
 #include "cluster/map/loss_rules.h"
+#include "cluster/map/snapshot_tags.h"
 
 namespace sp::stores {
 
@@ -157,7 +157,7 @@ Task<Result<VolumeId>> fetch_volume(sites::Home& home, const StoredPoint* point,
 sites::Naming naming_of(const care::Estate& stored, const StoredSnapshot& snapshot,
                         VolumeId volume) {
   replicate::Head head{.snapshot = snapshot.identity, .name = snapshot.name, .tags = snapshot.tags};
-  head.tags.erase(std::string(api::template_tag));
+  head.tags.erase(map::template_tag);
   // The volume may have gone to another tenant since, which only its newer points say.
   care::Row row = snapshot.row();
   row.tags[care::tag::from] = stored_site;

@@ -12,7 +12,6 @@ namespace sp::replicate {
 
 namespace {
 constexpr std::string_view own_tags = "sp-";
-constexpr std::string_view home_tag = "sp-home";  // on a lower tier: the template of its volume
 }  // namespace
 
 Snapshot snapshot_of(const api::Value& row) {
@@ -24,7 +23,7 @@ Snapshot snapshot_of(const api::Value& row) {
   if (snapshot.identity.empty())
     snapshot.identity = fmt::format("{}.{}", row["globalId"].text_or_empty(),
                                     row["creationTimestamp"].integer_or_zero());
-  snapshot.template_name = row["tags"][home_tag].text_or_empty();
+  snapshot.template_name = row["tags"][map::home_tag].text_or_empty();
   if (snapshot.template_name.empty()) snapshot.template_name = row["templateName"].text_or_empty();
   snapshot.size_bytes = static_cast<uint64_t>(row["size"].integer_or_zero());
   snapshot.created_ms = row["creationTimestamp"].integer_or_zero() * 1000;

@@ -15,13 +15,14 @@
 
 #include "api/value.h"
 #include "backup/stream/stream_format.h"
+#include "cluster/map/snapshot_tags.h"
 #include "cluster/map/volume_guards.h"
 #include "platform/base/ids.h"
 
 namespace sp::replicate {
 
-constexpr char origin_tag[] = "sp-origin";
 using map::landing_ending;
+using map::origin_tag;
 using map::token_tag;
 
 struct Snapshot {

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "api/template_tag.h"
 #include "backup/volumecare/definition.h"
 #include "backup/volumecare/freezing.h"
+#include "cluster/map/snapshot_tags.h"
 #include "platform/base/limits.h"
 #include "platform/base/planted.h"
 #include "platform/base/units.h"
@@ -363,7 +363,7 @@ Take take_of(const Estate& estate, const Entity& entity, const std::string& labe
   for (const Row& volume : entity.volumes) {
     Tags tags = snapshot_tags(entity, volume, take.slot, now_s);
     if (estate.returning.contains(volume.global_id))
-      tags[tag::home] = tags[std::string(api::template_tag)] = volume.template_name;
+      tags[tag::home] = tags[map::template_tag] = volume.template_name;
     take.items.push_back({volume.global_id, snapshot_name(volume, take.slot), std::move(tags)});
   }
   if (entity.definition) {

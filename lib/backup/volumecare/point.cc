@@ -5,9 +5,9 @@
 #include <tuple>
 #include <utility>
 
-#include "api/template_tag.h"
 #include "backup/volumecare/freezing.h"
 #include "cluster/map/machine_tags.h"
+#include "cluster/map/snapshot_tags.h"
 #include "platform/base/planted.h"
 #include "platform/base/units.h"
 
@@ -34,9 +34,7 @@ std::string site_of(const Row& snapshot) {
 std::string cluster_of_origin(const Row& snapshot) {
   const std::string_view origin =
       snapshot.tag(snapshot.tags.contains(tag::origin) ? tag::origin : tag::copy);
-  const std::string_view id =
-      origin.empty() ? snapshot.global_id : origin.substr(0, origin.rfind('.'));
-  return std::string(id.substr(0, id.rfind('.') + 1));
+  return std::string(map::cluster_that_took(snapshot.global_id, origin));
 }
 
 // A second snapshot with the tags of one of the point is somebody's own, and no part of it.
@@ -380,7 +378,7 @@ Tags volume_tags_of(const Row& snapshot) {
   for (const char* own : {tag::entity, tag::slot, tag::time, tag::of, tag::volume, tag::name,
                           tag::limits, tag::last, tag::had_id, tag::sent_unfrozen, map::owner_tag})
     tags.erase(own);
-  if (snapshot.tags.contains(tag::home)) tags.erase(std::string(api::template_tag));
+  if (snapshot.tags.contains(tag::home)) tags.erase(map::template_tag);
   tags.insert_or_assign(tag::id, std::string(snapshot.tag(tag::volume)));
   return tags;
 }

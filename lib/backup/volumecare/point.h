@@ -18,6 +18,7 @@
 #include "backup/volumecare/volume_set.h"
 #include "cluster/map/io_limits.h"
 #include "cluster/map/owner.h"
+#include "cluster/map/snapshot_tags.h"
 #include "platform/base/result.h"
 
 namespace sp::care {
@@ -40,8 +41,8 @@ constexpr char born[] = "vc-born";      // VolumeMark::born_s; also of a volume 
 constexpr char limits[] = "vc-limits";  // Row::limits of the volume; absent: it has none
 constexpr char last[] = "vc-final";     // the last point before a switch: Term::mark
 // Of snapshots, in one cluster.
-constexpr char saves[] = "sp-saves";      // which volume 'sp-dr rejoin' has saved in it, and when
-constexpr char origin[] = "sp-origin";    // of a copy: "GLOBALID.SECONDS" of the original
+constexpr char saves[] = "sp-saves";  // which volume 'sp-dr rejoin' has saved in it, and when
+inline constexpr auto& origin = map::origin_tag;
 constexpr char to[] = "sp-to.";           // and a site that this backup has yet to go to
 constexpr char retired[] = "sp-retired";  // its volumes have left for another site, by this plan
 constexpr char ended[] = "sp-ended";      // its sender has said that no newer point will come
@@ -53,9 +54,9 @@ constexpr char gone[] = "sp-gone";        // since when its entity has no volume
 constexpr char leftover[] = "sp-leftover";    // retention has deleted a newer point of its series
 constexpr char volume_at[] = "sp-volume-at";  // where its volume was found: whereabouts.h
 // Of snapshots on a lower tier (tier_plan.h).
-constexpr char copy[] = "sp-copy";    // "GLOBALID.SECONDS" of the snapshot whose content it has
+inline constexpr auto& copy = map::tier_copy_tag;
 constexpr char order[] = "sp-order";  // "SERIAL:SERIAL" of that snapshot and of this one
-constexpr char home[] = "sp-home";    // the template to which its volume belongs
+inline constexpr auto& home = map::home_tag;
 }  // namespace tag
 
 // Stands for the site of points that 'sp-snap receive' of version 0.1.0 has copied with their tags.

@@ -10,6 +10,7 @@
 
 #include "backup/volumecare/sections.h"
 #include "cluster/map/map.h"
+#include "cluster/map/snapshot_tags.h"
 
 namespace sp::api {
 
@@ -58,7 +59,8 @@ struct SshAddress {
 Result<SshAddress> parse_ssh_address(std::string_view text);  // [USER@]HOST[:PORT]
 
 namespace site_tag {
-constexpr char origin[] = "sp-origin", from[] = "sp-from", fetched[] = "sp-fetched";
+inline constexpr auto& origin = map::origin_tag;
+constexpr char from[] = "sp-from", fetched[] = "sp-fetched";
 constexpr char sender[] = "sp-sender";  // of a partial transfer: the id of the member that sends it
 // Of a snapshot here, with the name of a site behind them.
 constexpr char to[] = "sp-to.";            // a backup that has yet to go there

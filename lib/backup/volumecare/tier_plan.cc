@@ -4,10 +4,10 @@
 
 #include <algorithm>
 
-#include "api/template_tag.h"
 #include "backup/volumecare/site_config.h"
 #include "backup/volumecare/standing.h"
 #include "cluster/map/lock.h"
+#include "cluster/map/snapshot_tags.h"
 
 namespace sp::care {
 
@@ -171,7 +171,7 @@ Tags tags_of_copy(const Row& original, uint64_t copy_serial) {
   tags.erase(map::lock_tag);
   tags[tag::copy] = copy_tag_of(original);
   tags[tag::order] = fmt::format("{}:{}", original.serial, copy_serial);
-  const auto home = tags.try_emplace(std::string(api::template_tag), original.template_name).first;
+  const auto home = tags.try_emplace(map::template_tag, original.template_name).first;
   tags[tag::home] = home->second;
   return tags;
 }

@@ -11,6 +11,7 @@
 #include "cluster/map/row_walk.h"
 #include "cluster/map/sector_rules.h"
 #include "cluster/map/share_options.h"
+#include "cluster/map/snapshot_tags.h"
 #include "cluster/map/taken_of.h"
 #include "cluster/map/target_rules.h"
 #include "platform/base/checksum.h"
@@ -38,15 +39,12 @@ std::string point_key_of(const Map& map, const Volume& volume) {
   return key.empty() ? global_id_text(map, volume.id) : key;
 }
 
-// As care::cluster_of_origin. Two members can give the same label and slot to points of different
-// machines. A copy on a lower tier names its original, as GLOBAL-ID.TIME.
+// Two members can give the same label and slot to points of different machines.
 std::string member_that_took(const Map& map, const Volume& snapshot) {
   if (map.cluster.feature_level < level_of_owners) return "";
-  const std::string original = tag_value(snapshot, "sp-copy");
-  const std::string id = original.empty() || map.cluster.feature_level < level_of_whole_histories
-                             ? global_id_text(map, snapshot.id)
-                             : original.substr(0, original.rfind('.'));
-  return id.substr(0, id.rfind('.'));
+  const bool follows_copies = map.cluster.feature_level >= level_of_whole_histories;
+  return std::string(cluster_that_took(global_id_text(map, snapshot.id),
+                                       follows_copies ? tag_value(snapshot, tier_copy_tag) : ""));
 }
 
 bool is_living_volume(const Map& map, VolumeId id) {
@@ -190,7 +188,7 @@ std::vector<VolumeId> snapshots_to_go(const Map& map, const Departure& departure
     if (!is_of_point && row.id != lineage.source && !others.snapshots.contains(row.id))
       snapshots.push_back(row.id);
     // What was received or copied is no point of a virtual machine here.
-    if (is_of_point && !row.tags.contains("sp-from") && !row.tags.contains("sp-origin") &&
+    if (is_of_point && !row.tags.contains("sp-from") && !row.tags.contains(origin_tag) &&
         !(row.tags.contains(stand_in_tag) && map.cluster.feature_level >= level_of_locks))
       points.add(row);
   });
@@ -207,8 +205,7 @@ std::map<std::string, std::string> moved_tags(const Map& map, const Departure& d
   if (map.cluster.feature_level >= level_of_locks) tags.erase(lock_tag);  // it has its own clock
   if (departure.template_name.empty() || map.cluster.feature_level < level_of_whole_histories)
     return tags;
-  // As api::template_tag and care::tag::home, which name a template of this member.
-  for (const char* const key : {"clone-template", "sp-home"})
+  for (const char* const key : tags_with_template)
     if (tags.contains(key)) tags[key] = departure.template_name;
   return tags;
 }

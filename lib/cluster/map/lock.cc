@@ -6,6 +6,7 @@
 #include <array>
 
 #include "cluster/map/owner.h"
+#include "cluster/map/snapshot_tags.h"
 #include "platform/base/units.h"
 
 namespace sp::map {
@@ -22,8 +23,8 @@ uint64_t minutes_in(std::string_view text) {
 // The other tags of the cluster itself are marks of holds, transfers and retention. The owner
 // follows the volume.
 bool describes_point(std::string_view key) {
-  constexpr std::array<std::string_view, 7> own{"sp-from",  "sp-origin", "sp-fetched", "sp-copy",
-                                                "sp-order", "sp-home",   stand_in_tag};
+  constexpr std::array<std::string_view, 7> own{"sp-from",  origin_tag, "sp-fetched", tier_copy_tag,
+                                                "sp-order", home_tag,   stand_in_tag};
   return key.starts_with("sp-") ? std::ranges::count(own, key) != 0 : key != owner_tag;
 }
 

@@ -1,4 +1,5 @@
 #include "cluster/map/tenant_rules.h"
+#include "cluster/map/snapshot_tags.h"
 #include "platform/base/planted.h"
 #include "platform/base/text.h"
 
@@ -29,7 +30,7 @@ bool is_work_volume(const Volume& volume) {
 }
 
 bool is_backup(const Volume& snapshot) {
-  return snapshot.tags.contains("vc-slot") || snapshot.tags.contains("sp-origin");
+  return snapshot.tags.contains("vc-slot") || snapshot.tags.contains(origin_tag);
 }
 
 bool needs_quota(const Map& map, const Volume& snapshot) {

@@ -7,6 +7,8 @@
 #include "cluster/map/group_placement.h"
 #include "cluster/map/rooms.h"
 #include "cluster/map/set_rules.h"
+#include "cluster/map/settings_bucket.h"
+#include "cluster/map/snapshot_tags.h"
 #include "cluster/map/split_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/coding.h"
@@ -131,11 +133,8 @@ Status create_template(Draft& draft, const PutTemplate& command) {
   return {};
 }
 
-// As api::template_tag and care::tag::home: where the clones and the volume of a snapshot belong.
 void rename_template_in_tags(Draft& draft, const std::string& from, const std::string& to) {
-  constexpr uint32_t level_of_renamed_tags = 12;
-  if (draft.map().cluster.feature_level < level_of_renamed_tags) return;
-  for (const std::string key : {"clone-template", "sp-home"}) {
+  for (const std::string key : tags_with_template) {
     std::vector<VolumeId> users;
     for (const auto& [id, volume] : draft.map().volumes)
       if (const auto tag = volume.tags.find(key); tag != volume.tags.end() && tag->second == from)
@@ -144,12 +143,26 @@ void rename_template_in_tags(Draft& draft, const std::string& from, const std::s
   }
 }
 
+void rename_default_template(Draft& draft, const std::string& from, const std::string& to) {
+  const KeyValueBucket* const known = draft.find<KeyValueBucket>(settings_bucket);
+  if (known == nullptr) return;
+  const auto pair = known->pairs.find(default_template_key);
+  if (pair == known->pairs.end() || pair->second != from) return;
+  KeyValueBucket& settings = draft.edit<KeyValueBucket>(settings_bucket);
+  settings.pairs[default_template_key] = to;
+  ++settings.version;
+}
+
 void rename_template(Draft& draft, const std::string& from, const std::string& to) {
   Template row = *draft.find<Template>(from);
   row.name = to;
   draft.erase<Template>(from);
   rename_template_of_tenants(draft, from, to);
-  rename_template_in_tags(draft, from, to);
+  constexpr uint32_t level_of_renamed_tags = 12;
+  if (draft.map().cluster.feature_level >= level_of_renamed_tags) {
+    rename_template_in_tags(draft, from, to);
+    rename_default_template(draft, from, to);
+  }
   draft.edit<AllocationGroup>(row.group).template_name = to;
   draft.edit<Template>(to) = std::move(row);
   std::vector<VolumeId> users;

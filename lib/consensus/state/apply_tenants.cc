@@ -5,6 +5,7 @@
 
 #include "cluster/map/global_id.h"
 #include "cluster/map/owner.h"
+#include "cluster/map/snapshot_tags.h"
 #include "cluster/map/tenant_rules.h"
 #include "consensus/state/apply.h"
 #include "consensus/state/layers.h"
@@ -41,7 +42,7 @@ bool is_earlier_point(const Volume& snapshot, const Volume& volume) {
 // A recovery point of the volume on a lower tier (backup/volumecare/tier_plan.h).
 bool is_moved_point(const Map& map, const Volume& snapshot, const Volume& volume) {
   constexpr uint32_t level_of_tiers = 11;
-  if (map.cluster.feature_level < level_of_tiers || !snapshot.tags.contains("sp-copy"))
+  if (map.cluster.feature_level < level_of_tiers || !snapshot.tags.contains(tier_copy_tag))
     return false;
   const auto key = snapshot.tags.find("vc-volume");
   return key != snapshot.tags.end() && key->second == global_id_text(map, volume.id);

@@ -8,6 +8,7 @@
 #include "backup/volumecare/estate.h"
 #include "backup/volumecare/site_config.h"
 #include "cluster/map/replica_rules.h"
+#include "cluster/map/snapshot_tags.h"
 #include "cluster/map/tenant_rules.h"
 #include "cluster/map/volume_guards.h"
 #include "mgmt/calls/existing.h"
@@ -225,7 +226,7 @@ Reply snapshot_update(Context& context, SnapshotUpdate request, Fields& faults) 
   const std::string after = wanted_template(faults, context.map(), request.placement,
                                             tenant_of(context.map(), context.caller()), before);
   if (after != before)
-    update.tags[std::string(template_tag)] = after == snapshot->template_name ? "" : after;
+    update.tags[map::template_tag] = after == snapshot->template_name ? "" : after;
   if (!request.limits.empty()) update.limits = request.limits.on(snapshot->limits);
   SP_CO_CHECK(request.limits.check_bursts(request.limits.on(snapshot->limits)));
   SP_CO_CHECK(faults.finish());

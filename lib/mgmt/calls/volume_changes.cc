@@ -11,6 +11,7 @@
 #include "cluster/map/departure_rules.h"
 #include "cluster/map/limit_rules.h"
 #include "cluster/map/remote_export_rules.h"
+#include "cluster/map/snapshot_tags.h"
 #include "mgmt/calls/existing.h"
 #include "mgmt/calls/machine_checks.h"
 #include "mgmt/calls/volume_limits.h"
@@ -95,15 +96,15 @@ std::string home_of_clone(Context& context, const VolumeCreate& request, const m
   if (!map.templates.contains(home))
     faults.missing(
         fmt::format("template '{}', which the tag {} of '{}' names, does not exist; name another",
-                    home, template_tag, shown_name(map, source)));
+                    home, map::template_tag, shown_name(map, source)));
   return home;
 }
 
 // StorPool's Cinder driver 2.4.0 names no template. It sends a class of service in the tag qc, and
 // by default that class is the name of the template of the volume type.
 TemplateChoice placement_of_empty(Context& context, const VolumeCreate& request) {
-  const Pairs& settings = pairs_of(context.map(), "sp-settings");
-  const auto fallback = settings.find("default-template");
+  const Pairs& settings = pairs_of(context.map(), settings_bucket);
+  const auto fallback = settings.find(map::default_template_key);
   if (!request.placement.empty() || context.careful() || fallback == settings.end())
     return request.placement;
   const map::Template* const row = map::class_of(context.map(), request.tags);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "cluster/map/snapshot_tags.h"
 #include "cluster/map/tenant_rules.h"
 #include "mgmt/planning/views.h"
 
@@ -60,7 +61,7 @@ std::string wanted_template(Fields& faults, const map::Map& map, const TemplateC
 }
 
 std::string template_of_clones(const map::Volume& snapshot) {
-  const auto tag = snapshot.tags.find(std::string(template_tag));
+  const auto tag = snapshot.tags.find(map::template_tag);
   return tag == snapshot.tags.end() ? snapshot.template_name : tag->second;
 }
 

@@ -1,7 +1,6 @@
 // Which template a request chooses. For a tenant, only its own templates exist. Pure functions.
 #pragma once
 #include "api/calls/volume_members.h"
-#include "api/template_tag.h"
 #include "mgmt/planning/api_names.h"
 
 namespace sp::mgmt {
@@ -19,7 +18,7 @@ std::string wanted_template(Fields& faults, const map::Map& map, const TemplateC
                             const map::Tenant* tenant, const std::string& present);
 
 // What a snapshot holds stays where it was taken. Another template for it is one for the volumes
-// that are made of it, and is kept in `template_tag`.
+// that are made of it, and is kept in map::template_tag.
 std::string template_of_clones(const map::Volume& snapshot);
 
 // Adds a fault if the wish leaves a guarantee above the limit of operations. `after` is its result.

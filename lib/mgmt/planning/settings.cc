@@ -17,7 +17,7 @@ struct ClusterSetting {
   std::string_view key, values;  // with blanks between; none: the name of a template
 };
 constexpr ClusterSetting cluster_settings[] = {{"default-rules", "careful driver"},
-                                               {"default-template", ""},
+                                               {map::default_template_key, ""},
                                                {"safeguards", "refuse warn"},
                                                {"spread-exports", "on off"}};
 
@@ -33,7 +33,7 @@ Status check_setting(const map::Map& map, const std::string& key, const std::str
     return Error(Code::invalid, fmt::format("tenant '{}' does not exist; see 'sp-tenant list'",
                                             key.substr(prefix.size(), 64)));
   }
-  if (key == "default-template" && !map.templates.contains(value))
+  if (key == map::default_template_key && !map.templates.contains(value))
     return Error(Code::invalid, fmt::format("template '{}' does not exist; see 'sp-template list'",
                                             value.substr(0, 64)));
   std::vector<std::string_view> keys;

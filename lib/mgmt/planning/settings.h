@@ -5,12 +5,13 @@
 #include <string>
 
 #include "cluster/map/map.h"
+#include "cluster/map/settings_bucket.h"
 #include "mgmt/planning/api_names.h"
 #include "platform/base/result.h"
 
 namespace sp::mgmt {
 
-inline constexpr char settings_bucket[] = "sp-settings";
+using map::settings_bucket;
 
 using Pairs = std::map<std::string, std::string>;
 

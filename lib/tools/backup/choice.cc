@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
-#include "api/template_tag.h"
 #include "backup/sites/link.h"
 #include "backup/stores/in_use.h"
 #include "backup/volumecare/freezing.h"
 #include "backup/volumecare/lookup.h"
+#include "cluster/map/snapshot_tags.h"
 
 namespace sp::backup {
 
@@ -51,7 +51,7 @@ std::string tags_text(std::span<const stores::StoredSnapshot> snapshots) {
   std::set<std::string> tags;
   for (const stores::StoredSnapshot& snapshot : snapshots)
     for (const auto& [name, value] : snapshot.tags)
-      if (!name.starts_with("vc-") && name != api::template_tag)
+      if (!name.starts_with("vc-") && name != map::template_tag)
         tags.insert(fmt::format("{}={}", name, value));
   return fmt::format("{}", fmt::join(tags, ","));
 }

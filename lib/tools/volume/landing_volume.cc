@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/calls/volumes.h"
-#include "api/template_tag.h"
+#include "cluster/map/snapshot_tags.h"
 #include "tools/cli/exit_code.h"
 #include "tools/cli/snapshots.h"
 
@@ -103,7 +103,7 @@ Status LandingVolume::take_snapshot(const Head& head) {
   auto tags = head.tags;
   // A copy is no recovery point: retention would judge it, and delete it.
   std::erase_if(tags, [](const auto& tag) { return tag.first.starts_with("vc-"); });
-  tags.erase(std::string(api::template_tag));
+  tags.erase(map::template_tag);
   for (const auto& tag : values_.tags)  // checked before
     tags.insert_or_assign(tag.substr(0, tag.find('=')), tag.substr(tag.find('=') + 1));
   tags.insert_or_assign(origin_tag, head.snapshot);

@@ -107,7 +107,10 @@ TEST_CASE("the snapshots that name a template for their clones follow when it is
     sites.post(berlin, "VolumeSnapshot/db",
                fmt::format(R"({{"name":"of-{0}","tags":{{"sp-home":"{0}","mine":"{0}"}}}})", name));
   sites.post(berlin, "SnapshotUpdate/of-home", R"({"template":"home"})");
+  sites.post(berlin, "KV/Create/sp-settings", "{}");
+  sites.post(berlin, "KV/Set/sp-settings", R"({"set":{"default-template":"home"}})");
   sites.post(berlin, "VolumeTemplateUpdate/home", R"({"rename":"fast"})");
+  CHECK_EQ(berlin.cluster.map().buckets.at("sp-settings").pairs.at("default-template"), "fast");
   const auto tag = [&](const char* snapshot, const char* key) {
     return berlin.cluster.map().find_volume(snapshot)->tags.at(key);
   };

@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "api/fields.h"
-#include "api/template_tag.h"
+#include "cluster/map/snapshot_tags.h"
 #include "mgmt/planning/views.h"
 #include "model/year/model_mover.h"
 #include "model/year/year.h"
@@ -250,7 +250,7 @@ void Year::copy_snapshot(Place& place) {
       cluster.map().volumes.at(points[random_.below(points.size())].snapshots[0]);
   care::Tags tags = {{"sp-origin", api::identity_of(cluster.map(), row)}};
   for (const auto& [key, value] : row.tags)
-    if (!key.starts_with("sp-") && key != api::template_tag) tags.emplace(key, value);
+    if (!key.starts_with("sp-") && key != map::template_tag) tags.emplace(key, value);
   const std::string name = fmt::format("archive-{}", ++name_last_);
   must(place.site->change(api::EncodedCall{
            "VolumeCreate", true, fmt::format(R"({{"name":"landing","parent":"{}"}})", row.name)}),
