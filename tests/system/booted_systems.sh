@@ -68,11 +68,15 @@ boot() { # node
   echo "${hosts[$1]}" >"$system/etc/hostname"
   : >"$system/etc/machine-id"
   install -D -m 600 "$dir/id.pub" "$system/root/.ssh/authorized_keys"
-  truncate -s "${drive_size:-2G}" "$dir/drive$1"
-  drives[$1]=$(losetup --find --show "$dir/drive$1")
-  # It stands for flash. On a rotational disk, direct writes would depend on the time of a write.
-  echo 0 >"/sys/block/${drives[$1]#/dev/}/queue/rotational"
+  flash_drive "$1"
   switch_on "$1"
+}
+
+# A loop device is as rotational as the disk below it. That would choose its group, and direct writes would depend on the time of a write.
+flash_drive() { # number in `drives`, [size]
+  truncate -s "${2:-${drive_size:-2G}}" "$dir/drive$1"
+  drives[$1]=$(losetup --find --show "$dir/drive$1")
+  echo 0 >"/sys/block/${drives[$1]#/dev/}/queue/rotational"
 }
 
 # With what sp-block needs of the kernel.

@@ -117,8 +117,7 @@ test_new_host() {
 
 test_new_drive() {
   step "a drive"
-  truncate -s "$drive_size" "$dir/drive6"
-  drives[6]=$(losetup --find --show "$dir/drive6")
+  flash_drive 6
   must 2 "mknod /dev/nvme2n1 b $(stat -c '%Hr %Lr' "${drives[6]}")"
   with_kills "$(command_of MORE 2)"
   must 1 'sp-status --wait healthy --timeout 5m && sp-security check && ! sp-status | grep MAINTENANCE'

@@ -17,9 +17,7 @@ healthy() { must "$admin" 'sp-status --wait healthy --timeout 3m && sp-status &&
 has_drive() { must "$1" "rm -f $2 && mknod $2 b $(stat -c '%Hr %Lr' "${drives[$3]}")"; } # system, path, drive
 new_drive() { # system, path
   spare=$((spare + 1))
-  truncate -s "$drive_size" "$dir/spare$spare"
-  drives[spare]=$(losetup --find --show "$dir/spare$spare")
-  echo 0 >"/sys/block/${drives[spare]#/dev/}/queue/rotational"
+  flash_drive "$spare"
   has_drive "$1" "$2" "$spare"
 }
 install_on() {

@@ -17,9 +17,7 @@ journals_are() { # how many
 
 add_flash() { # node
   echo 1 >"/sys/block/${drives[$1]#/dev/}/queue/rotational"
-  truncate -s 300M "$dir/drive$1-flash"
-  drives[$1 + 10]=$(losetup --find --show "$dir/drive$1-flash")
-  echo 0 >"/sys/block/${drives[$1 + 10]#/dev/}/queue/rotational"
+  flash_drive $(($1 + 10)) 300M
   must "$1" "mknod /dev/nvme2n1 b $(stat -c '%Hr %Lr' "${drives[$1 + 10]}")"
 }
 
