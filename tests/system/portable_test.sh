@@ -72,10 +72,11 @@ refuses_fips() {
     said 'OpenSSL is in FIPS mode'
   done
   must "systemctl start $services && systemctl stop sp-stat"
-  # sp-stat needs no forbidden algorithm.
+  # sp-stat needs the key of its node only for HTTPS, which a hardened cluster demands.
   must 'systemd-run --unit=stat-in-fips -p Type=notify -E OPENSSL_CONF=/root/fips.cnf sp-stat'
-  must 'exec 3<>/dev/tcp/10.0.0.1/9781 && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3 && systemctl stop stat-in-fips'
-  said '^sp_'
+  must '! openssl s_client 10.0.0.1:9781 | grep "BEGIN CERTIFICATE"'
+  wait_for "on 1 'journalctl -u stat-in-fips | grep \"OpenSSL is in FIPS mode\"' >/dev/null"
+  wait_for "on 1 '[ \$(systemctl show --value -p ExecMainStatus stat-in-fips) = 1 ]'"
 }
 
 old_packages() { # folder for them
