@@ -9,6 +9,7 @@ old=$(cd "${OLD:?name the build folder of the previous release}" && pwd)
 "$root/packaging/deps.sh" mmdebstrap systemd-container
 # shellcheck source=tests/system/booted_systems.sh
 . "$root/tests/system/booted_systems.sh"
+# shellcheck disable=SC2034 # of flash_drive
 network_nodes+=(5) drive_size=384M
 
 # shellcheck source=tests/system/life_steps.sh

@@ -10,6 +10,7 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 . "$root/tests/system/booted_systems.sh"
 # shellcheck source=tests/system/life_steps.sh
 . "$root/tests/system/life_steps.sh"
+# shellcheck disable=SC2034 # of flash_drive
 network_nodes+=(5 6 7) drive_size=256M spare=10
 hypervisor=7
 
