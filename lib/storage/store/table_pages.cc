@@ -61,7 +61,7 @@ TablePages::TablePages(uint32_t pages, size_t bytes_max)
     : bytes_max_(bytes_max), here_(pages), pages_(1) {}
 
 size_t TablePages::bytes_of(const Page& page) {
-  return sizeof(Page) + (page.all ? sizeof(Entries) : page.few.capacity() * sizeof(Few));
+  return sizeof(Page) + (page.all ? sizeof(Entries) : 0) + page.few.capacity() * sizeof(Few);
 }
 
 TablePages::Page& TablePages::present(uint32_t number) {
@@ -94,7 +94,7 @@ void TablePages::widen(Page& page) {
   if (page.all) return;
   page.all = std::make_unique<Entries>();
   for (const Few& few : page.few) (*page.all)[few.index] = few.entry;
-  page.few = {};
+  page.few = std::vector<Few>();  // "= {}" would keep the capacity
 }
 
 Descriptor* TablePages::find(uint32_t slot) const {

@@ -126,6 +126,13 @@ TEST_CASE("entries that are put survive the content of the device, at any number
   }
 }
 
+TEST_CASE("a page that was filled entry by entry takes no more memory than one that was read") {
+  TablePages written(1, 1 << 20), read(1, 1 << 20);
+  for (uint32_t slot = 0; slot < per_page; slot++) written.put(slot, entry_of(1));
+  read.fill(0, home_of(0));
+  CHECK_EQ(written.bytes(), read.bytes());
+}
+
 TEST_CASE("pages are written home to make room when fresh entries fill more than half of it") {
   TablePages pages(100, 20'000);
   uint32_t put = 0;
