@@ -135,8 +135,12 @@ void Peers::look_for_moved() {
       ++it;
       continue;
     }
-    host_.log.warning("a node has moved to another address than sp.toml has",
-                      {{"node", other.node}, {"address", links_.peer(id).text()}});
+    if (comes_from_node(id, peer))
+      host_.log.warning("a node connects, but does not answer: check its firewall and its load",
+                        {{"node", other.node}, {"address", peer.address->text()}});
+    else
+      host_.log.warning("a node has moved to another address than sp.toml has",
+                        {{"node", other.node}, {"address", links_.peer(id).host}});
     unproved_.erase(it);
     adopt(id, other.node, other.start_id);
     if (other.hello) take(other.node, *other.hello);

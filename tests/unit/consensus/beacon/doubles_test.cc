@@ -51,6 +51,12 @@ std::unique_ptr<beacon::Beacon> copy_node_1(Cluster& cluster) {
   return std::move(made).value();
 }
 
+io::SimOptions logging_to(std::string& log) {
+  io::SimOptions options;
+  options.log_sink = [&log](LogLevel, std::string_view line) { log += line; };
+  return options;
+}
+
 // It dials first, so the others take it as moved, and nobody asks at its address.
 void let_node_1_return_after_long_outage(Cluster& cluster) {
   cluster.kill(1);
@@ -213,7 +219,8 @@ TEST_CASE("a beacon that is cut off from the leader does not take a copy of it")
 }
 
 TEST_CASE("a node that nobody can dial completes a quorum from its own address") {
-  Cluster cluster(3);
+  std::string log;
+  Cluster cluster(3, 1, logging_to(log));
   cluster.form();
   cluster.kill(1);
   cluster.kill(3);
@@ -221,10 +228,13 @@ TEST_CASE("a node that nobody can dial completes a quorum from its own address")
   cluster.world.run_for(2s);
   cluster.restart(1);
   CHECK(cluster.run_until([&] { return cluster.view(1).leader != 0; }, 15s));
+  CHECK(log.find("has moved") == std::string::npos);
+  CHECK(log.find("firewall and its load node=1 address=10.0.0.1:4100") != std::string::npos);
 }
 
 TEST_CASE("a node whose address was changed on purpose is taken before the others know it") {
-  Cluster cluster(3);
+  std::string log;
+  Cluster cluster(3, 1, logging_to(log));
   cluster.form();
   cluster.kill(1);
   io::SimHost& host = cluster.world.add_host("moved", "10.0.0.9");
@@ -232,4 +242,5 @@ TEST_CASE("a node whose address was changed on purpose is taken before the other
   cluster.rows[0].address = "10.0.0.9:4100";
   cluster.start(1);
   CHECK(cluster.run_until([&] { return cluster.view(1).leader != 0; }, 15s));
+  CHECK(log.find("has moved") != std::string::npos);
 }
