@@ -14,7 +14,8 @@ fi
 
 restart() { cluster "$1" 1 --only block >/dev/null && cluster start 1 >/dev/null; } # stop or kill
 
-cluster up --nodes 3 --disks 1 --size 128M >/dev/null
+# One node: the idle services of three take more than the two emulated CPUs have.
+cluster up --nodes 1 --disks 1 --size 128M >/dev/null
 sed -i "/^\[node.1\]/a vhost_group = \"disk\"\nvhost_dir = \"$dir/v\"\nblock_cpus = \"0-1\"" "$SP_CONFIG"
 for volume in a b; do sp-volume create $volume --size 8M --template demo >/dev/null; done
 
