@@ -46,7 +46,9 @@ sp-volume create v --size $((objects * 4))M --template demo >/dev/null
 sp-attach v --socket "$dir/v.sock" >"$dir/attach.log" 2>&1 &
 echo $! >"$dir/attach.pid"
 wait_for "qemu-img info '$at' >/dev/null 2>&1"
-qemu-io -f raw -c "write -P 1 0 $((objects * 4))M" "$at" >/dev/null
+# A server writes to each slot of its disk in turn, and caches their entries up to table_memory. That
+# is 8 MiB here, and would look like a leak for 700 rounds. So each disk is first written 1.5 times.
+for _ in {1..32}; do qemu-io -f raw -c "write -P 1 0 $((objects * 4))M" "$at" >/dev/null; done
 
 : >"$samples"
 begun=$SECONDS length=$((minutes * 60)) round=0 moves=0 taken=0 coded=0 snapshots=()

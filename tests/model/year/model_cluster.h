@@ -50,6 +50,7 @@ class ModelCluster final : public member::Member, public api::AsyncClient {
   ModelCluster(Calendar& calendar, ClusterId id);
   ~ModelCluster() override;
 
+  using member::Member::send;
   Task<Result<api::Value>> send(api::EncodedCall request) override;
   Result<api::Value> get(const std::string& path);
   Result<api::Value> post(const std::string& path, const std::string& json = "");
