@@ -2,7 +2,7 @@
 # kubernetes.sh [examples|eviction|eviction_rules]: sp-kubernetes(7) in a real Kubernetes. The control plane and the sidecars are processes in a network
 # namespace without a route. The sidecars have the arguments and the account of our manifests. A worker is an emulated machine: kubernetes_worker.sh.
 # kubernetes_eviction.sh has the last two parts, and kubernetes_chart.sh tests the Helm chart instead of the packages. Needs root.
-#   KUBERNETES=FOLDER     has the programs that are listed below; without it, the test is skipped
+#   KUBERNETES=FOLDER     has the programs that are listed below; without it, the test is skipped. Workers do not see /tmp
 #   SNAPSHOT_CRDS=FOLDER  has the resource definitions of the snapshot controller, as snapshot.*.yaml; only the examples need them
 # shellcheck disable=SC1091,SC2016,SC2034,SC2120,SC2154 # what the sourced files set and use
 set -euo pipefail

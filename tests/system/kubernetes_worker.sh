@@ -59,7 +59,7 @@ END
 mkdir -p /etc/cni/net.d
 echo '{"cniVersion": "0.4.0", "name": "none", "plugins": [{"type": "loopback"}]}' >/etc/cni/net.d/none.conflist
 containerd --config /tmp/containerd.toml --log-level error &
-until [ -S /run/containerd/containerd.sock ]; do sleep 1; done
+until [ -S /run/containerd/containerd.sock ]; do kill -0 $!; sleep 1; done
 tar -c -- * | ctr --namespace k8s.io images import -
 for archive in /share/images/*.tar; do
   [ ! -e "$archive" ] || ctr --namespace k8s.io images import --base-name "localhost/$(basename "$archive" .tar)" "$archive"
