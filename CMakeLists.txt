@@ -38,6 +38,10 @@ if(SP_SANITIZE)
   # With this one check, clang++ 14 cannot compile a coroutine that is inline or a template.
   if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 15)
     set(sp_coroutine_options -fno-sanitize=function)
+    # With the coverage for fuzzing, it cannot compile any coroutine.
+    if(SP_SANITIZE MATCHES fuzzer)
+      add_compile_options(-fno-sanitize=function)
+    endif()
   endif()
 endif()
 option(SP_PLANTED "with planted bugs, for sp-sim --plant alone: never for data that matters" OFF)

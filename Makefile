@@ -122,8 +122,8 @@ sanitize: sanitize-build
 	$(Q)$(BUILD)-sanitize/bin/sp-sim --seeds 20 --jobs $(JOBS)
 
 fuzz: deps-test-all
-	$(Q)test -f $(BUILD)-fuzz/build.ninja || cmake -S . -B $(BUILD)-fuzz -G Ninja -DCMAKE_BUILD_TYPE=Debug \
-	  -DCMAKE_CXX_COMPILER=clang++ -DSP_SANITIZE=address,undefined >/dev/null
+	$(Q)cmake -S . -B $(BUILD)-fuzz -G Ninja -DCMAKE_BUILD_TYPE=Debug \
+	  -DCMAKE_CXX_COMPILER=clang++ -DSP_SANITIZE=address,undefined,fuzzer-no-link >/dev/null
 	@echo "building the fuzz targets with clang++ and sanitizers into $(BUILD)-fuzz/ ..."
 	$(Q)$(COMPILE) $(BUILD)-fuzz fuzzers
 	$(Q)BUILD=$(BUILD)-fuzz TIME=$(TIME) TARGETS="$(TARGETS)" KEEP=$(KEEP) tests/fuzz/run.sh

@@ -10,6 +10,7 @@
 #include "cluster/wire/inspect_messages.h"
 #include "cluster/wire/log_messages.h"
 #include "cluster/wire/lost_messages.h"
+#include "cluster/wire/member_fields.h"
 #include "cluster/wire/usage_messages.h"
 
 namespace sp::wire {
