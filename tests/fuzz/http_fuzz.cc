@@ -61,12 +61,13 @@ std::string converse(const std::string& sent) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  const std::string answer = converse({reinterpret_cast<const char*>(data), size});
+  const std::string sent(reinterpret_cast<const char*>(data), size), answer = converse(sent);
   if (answer.empty()) return 0;
   require(answer.starts_with("HTTP/1."));
   // Of several requests the first answer is looked at; HEAD has no body, 100 comes before one.
   const size_t body = answer.find("\r\n\r\n");
   if (body == std::string::npos || answer.substr(8, 4) == " 100") return 0;
+  if (sent.starts_with("HEAD ") && answer.substr(body + 4).starts_with("HTTP/1.")) return 0;
   const size_t length_at = answer.find("Content-Length: ");
   if (length_at > body) return 0;
   const size_t length = std::strtoul(answer.c_str() + length_at + 16, nullptr, 10);
