@@ -40,12 +40,13 @@ std::string_view without_comment(std::string_view line) {
   if (line.starts_with(';') || line.starts_with('#')) return {};
   // A value may begin with '#', as names of volumes may.
   const size_t equals = line.starts_with('[') ? std::string_view::npos : line.find('=');
-  size_t from = equals == std::string_view::npos ? 0 : line.find_first_not_of(blanks, equals + 1);
+  const size_t from =
+      equals == std::string_view::npos ? 0 : line.find_first_not_of(blanks, equals + 1);
+  if (from < line.size() && line.substr(from).starts_with("# ")) line = line.substr(0, from);
   // The API stores the name of a cluster as it is given, such as "dc #2".
   if (trimmed(line.substr(0, equals)) == "cluster")
     return trimmed(line.substr(
         0, std::min({line.find(" ;"), line.find("\t;"), line.find(" # "), line.find("\t#")})));
-  if (from < line.size() && line.substr(from).starts_with("# ")) from = equals;
   return trimmed(line.substr(0, std::min({line.find(" ;"), line.find("\t;"), line.find(" #", from),
                                           line.find("\t#", from)})));
 }
