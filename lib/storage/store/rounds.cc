@@ -672,6 +672,8 @@ void StoreImpl::complete(std::vector<Operation*>& operations) {
     operation->effective = false;
     operation->slots.clear();
     operation->entries.clear();
+    // Its lists cover a whole object, and in time each record of the pool would keep such lists.
+    if (operation->kind == Operation::Kind::recover) *operation = Operation{};
     operations_free_.push_back(operation);
     if (done) done.call_once(std::move(outcome));
     if (!*alive) return;

@@ -215,5 +215,27 @@ TEST_CASE("a copy at rest gives back the records of its longest queue") {
     CHECK_LT(mallinfo2().uordblks + queued * sizeof(wire::PrepareReply), before);
 }
 
+TEST_CASE("the store of a copy keeps no lists of the objects that it has recovered") {
+  constexpr uint32_t queued = 200;
+  test::FakeMedium medium = test::StoreRig::formatted(test::small_layout());
+  test::StoreRig rig(medium);
+  REQUIRE(rig.open().ok());
+  store::ObjectState source{{9, 4}, set, Version(1, 4), {}};
+  const auto recover_many = [&] {
+    uint32_t applied = 0;
+    for (uint32_t i = 0; i < queued; i++)
+      rig.store->apply_recovered(source, {}, {}, {}, [&](const Status& s) { applied += s.ok(); });
+    rig.settle();
+    REQUIRE_EQ(applied, queued);
+  };
+  recover_many();  // makes the records
+  for (uint16_t block = 0; block < limits::blocks_per_object; block++)
+    source.blocks.push_back({block, Version(1, 4), 0});
+  const size_t before = mallinfo2().uordblks;
+  recover_many();
+  const size_t lists = queued * source.blocks.size() * sizeof(store::BlockState);
+  if (before > 0) CHECK_LT(mallinfo2().uordblks, before + lists / 10);
+}
+
 }  // namespace
 }  // namespace sp::serve
