@@ -39,6 +39,11 @@ median() { # process, from second, to second
 }
 
 cluster up --nodes 4 --disks 1 --size 1G >/dev/null
+# With its default size, the cache of the slot table fills for 1000 rounds, and looks like a leak.
+sed -i '/^\[node\..*\.server\./a table_memory = "1M"' "$SP_CONFIG"
+cluster stop all --only serve >/dev/null
+cluster start all >/dev/null
+sp-status --wait healthy --timeout 60s >/dev/null
 sp-placement add other 101 201 301 401 >/dev/null
 sp-template create other --place-all other >/dev/null
 for template in "${templates[@]}"; do sp-template update "$template" --erasure 2+2 --erasure-after 2s >/dev/null; done
@@ -46,9 +51,7 @@ sp-volume create v --size $((objects * 4))M --template demo >/dev/null
 sp-attach v --socket "$dir/v.sock" >"$dir/attach.log" 2>&1 &
 echo $! >"$dir/attach.pid"
 wait_for "qemu-img info '$at' >/dev/null 2>&1"
-# A server writes to each slot of its disk in turn, and caches their entries up to table_memory. That
-# is 8 MiB here, and would look like a leak for 700 rounds. So each disk is first written 1.5 times.
-for _ in {1..32}; do qemu-io -f raw -c "write -P 1 0 $((objects * 4))M" "$at" >/dev/null; done
+qemu-io -f raw -c "write -P 1 0 $((objects * 4))M" "$at" >/dev/null
 
 : >"$samples"
 begun=$SECONDS length=$((minutes * 60)) round=0 moves=0 taken=0 coded=0 snapshots=()
