@@ -40,13 +40,12 @@ std::string_view without_comment(std::string_view line) {
   if (line.starts_with(';') || line.starts_with('#')) return {};
   // A value may begin with '#', as names of volumes may.
   const size_t equals = line.starts_with('[') ? std::string_view::npos : line.find('=');
-  const size_t from =
-      equals == std::string_view::npos ? 0 : line.find_first_not_of(blanks, equals + 1);
-  if (from < line.size() && line.substr(from).starts_with("# ")) line = line.substr(0, from);
+  size_t from = equals == std::string_view::npos ? 0 : line.find_first_not_of(blanks, equals + 1);
   // The API stores the name of a cluster as it is given, such as "dc #2".
   if (trimmed(line.substr(0, equals)) == "cluster")
     return trimmed(line.substr(
         0, std::min({line.find(" ;"), line.find("\t;"), line.find(" # "), line.find("\t#")})));
+  if (from < line.size() && line.substr(from).starts_with("# ")) from = equals;
   return trimmed(line.substr(0, std::min({line.find(" ;"), line.find("\t;"), line.find(" #", from),
                                           line.find("\t#", from)})));
 }
@@ -190,8 +189,10 @@ std::optional<Section> parse_only_section(std::string_view text, std::string_vie
 
 std::string text_of(const Section& section) {
   std::string text = section.title() + "\n";
-  for (const Entry& entry : section.entries)
-    text += fmt::format("{} = {}\n", entry.key, entry.value);
+  for (const Entry& entry : section.entries) {
+    const bool would_be_comment = entry.value.starts_with("# ");  // after a blank
+    text += fmt::format("{} ={}{}\n", entry.key, would_be_comment ? "" : " ", entry.value);
+  }
   return text;
 }
 
