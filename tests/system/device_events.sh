@@ -9,8 +9,8 @@ if [ "${1:?name the ways (ublk, nbd, fuse), or give --guest}" = --guest ]; then
   script=$(mktemp)
   trap 'rm -f "$script"' EXIT
   printf 'BUILD=%q CASE=%q exec %q ublk nbd\n' "${BUILD:-build}" "${CASE:-}" "$(realpath "$0")" >"$script"
-  MODULES='nbd ublk_drv' APPEND=no_timer_check MEM=${MEM:-4096} TIME_LIMIT=${TIME_LIMIT:-7200} \
-    "${GUEST:-$(dirname "$0")/../guest/run.sh}" "$script"
+  MODULES='nbd ublk_drv' APPEND='norandmaps mitigations=off' MEM=${MEM:-4096} \
+    TIME_LIMIT=${TIME_LIMIT:-7200} "${GUEST:-$(dirname "$0")/../guest/run.sh}" "$script" -icount 0
   exit
 fi
 . "$(dirname "$0")/one_cluster.sh"
@@ -143,7 +143,12 @@ device_keeps_its_way() {
 most_volumes() {
   local limit=1024 volume volumes
   mapfile -t volumes < <(seq -f v%g $limit)
-  for volume in "${volumes[@]}"; do sp-volume create "$volume" --size 1M --template far >/dev/null; done
+  # One process for all: in a guest, the start of a command takes far longer than its work.
+  for volume in "${volumes[@]}"; do
+    printf 'next\nurl = "http://127.0.0.1:%s/ctrl/1.0/VolumeCreate"\nnoproxy = "*"\nfail\n' $((port + 1))
+    printf 'header = "Authorization: Storpool v1:%s"\n' "$(<"$dir/cluster/token")"
+    printf 'data = {"name":"%s","size":1048576,"template":"far"}\n' "$volume"
+  done | curl --no-progress-meter --fail-early --config - >/dev/null
   attach "${volumes[@]}"
   ! sp-attach near 2>"$dir/refused" || fail "a client has more than $limit volumes"
   grep -q "has $limit volumes attached" "$dir/refused" || fail "$(<"$dir/refused")"
@@ -153,9 +158,9 @@ most_volumes() {
   attach "${volumes[@]}"
   echo data | dd conv=fsync status=none >&3 || fail "the last device has not survived the restart"
   exec 3<&-
-  for volume in "${volumes[@]}"; do head -c 1 "$dir/dev/$volume" >/dev/null; done
+  head -c 1 "${volumes[@]/#/$dir/dev/}" >/dev/null
   attach "${volumes[@]}" --detach
-  for volume in "${volumes[@]}"; do sp-volume delete "$volume" "$volume" --now >/dev/null; done
+  sp-volume delete "${volumes[@]}" --yes --now >/dev/null
 }
 
 run_case() { # NAME COMMAND

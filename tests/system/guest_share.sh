@@ -38,4 +38,5 @@ for way in $(</share/ways); do
   if ls /sys/class/ublk-char/* /sys/block/nbd*/pid 2>/dev/null | grep .; then echo "these devices are left"; exit 1; fi
 done
 END
-SHARE=$share MEM=3072 MODULES="veth bridge loop xfs ext4 crc32c_generic" TIME_LIMIT=${TIME_LIMIT:-1500} "$runner" "$share/script.sh"
+SHARE=$share MEM=3072 MODULES="veth bridge loop xfs ext4 crc32c_generic" APPEND='nosmp norandmaps mitigations=off' TIME_LIMIT=${TIME_LIMIT:-3000} \
+  "$runner" "$share/script.sh" -icount 0

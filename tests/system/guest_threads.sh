@@ -7,15 +7,14 @@ if [ "${1:-}" != --inside ]; then
   script=$(mktemp)
   trap 'rm -f "$script"' EXIT
   printf 'BUILD=%q exec %q --inside\n' "${BUILD:-build}" "$(realpath "$0")" >"$script"
-  MODULES=nbd APPEND=no_timer_check TIME_LIMIT=${TIME_LIMIT:-900} "${GUEST:-$(dirname "$0")/../guest/run.sh}" "$script"
+  MODULES=nbd APPEND='norandmaps mitigations=off' TIME_LIMIT=${TIME_LIMIT:-900} "${GUEST:-$(dirname "$0")/../guest/run.sh}" "$script" -icount 0
   exit
 fi
 . "$(dirname "$0")/one_cluster.sh"
 
 restart() { cluster "$1" 1 --only block >/dev/null && cluster start 1 >/dev/null; } # stop or kill
 
-# One node: the idle services of three take more than the two emulated CPUs have.
-cluster up --nodes 1 --disks 1 --size 128M >/dev/null
+cluster up --nodes 3 --disks 1 --size 128M >/dev/null
 sed -i "/^\[node.1\]/a vhost_group = \"disk\"\nvhost_dir = \"$dir/v\"\nblock_cpus = \"0-1\"" "$SP_CONFIG"
 for volume in a b; do sp-volume create $volume --size 8M --template demo >/dev/null; done
 
