@@ -92,13 +92,15 @@ create_initrd() { # script
 
 # QEMU runs in the background, so that a signal to this script ends it at once.
 boot() { # options of QEMU...
-  local printer
+  local printer cpu=max,la57=off
+  # With -icount, QEMU 7.2 can damage the flags after cmpxchg16b, and the kernel panics.
+  [[ " $* " != *" -icount "* ]] || cpu+=,cx16=off
   mkfifo "$work/serial"
   sed -u -e 's/\r//g' -e "w $work/console" <"$work/serial" &
   printer=$!
   # On a busy host, the kernel's check of its timer fails at random.
   timeout --foreground --kill-after 10 "$limit_seconds" "${in_namespace[@]}" qemu-system-x86_64 \
-    -accel tcg -M q35 -cpu max,la57=off -smp 2 -m "$memory_mib" \
+    -accel tcg -M q35 -cpu "$cpu" -smp 2 -m "$memory_mib" \
     -object "memory-backend-memfd,id=mem,size=${memory_mib}M,share=on" -machine memory-backend=mem \
     -nodefaults -display none -serial stdio -no-reboot \
     -kernel "$kernel/boot/vmlinuz-$version" -initrd "$work/initrd" \

@@ -50,6 +50,10 @@ delete_volume() {
 has_size() { [ "$(blockdev --getsize64 "$device")" = "$1" ]; }
 has_data_at() { dd if="$device" bs=4k skip="$1" count=1 iflag=direct status=none | cmp -s - "$dir/data"; }
 write_at() { dd if="$dir/data" of="$device" bs=4k seek="$1" oflag=direct conv=notrunc status=none; }
+write_is_open() { # NODE. A ublk device without its service does not count what it holds back.
+  grep -q '[1-9]' "/sys/block/${1#/dev/}/inflight" ||
+    grep -qsx submit_bio_wait "/proc/$(pgrep -nf "^dd .* of=$device ")/wchan"
+}
 is_called_small() { [[ $(sp-status --format=tsv) == *'for v on client 1:'*DEVICE-SMALL* ]]; }
 kernel_is_before() { [ "$(printf '%s\n' "$1" "$(uname -r)" | sort -V | head -n 1)" != "$1" ]; }
 
@@ -104,7 +108,7 @@ meet() { # $event, in $state
   "$state"
   rm -f "$dir/outcome"
   { if write_at 0 2>/dev/null; then echo written; else echo failed; fi >"$dir/outcome"; } 3<&- &
-  wait_for 'grep -q "[1-9]" "/sys/block/${node#/dev/}/inflight"'
+  wait_for 'write_is_open "$node"'
   "$event"
   if [ "$state" = writes_wait ]; then # no other volume waits with it
     attach near
