@@ -54,7 +54,20 @@ void put_detailed(Json& json, const map::Map& map, const map::Attachment& row) {
 
 using Plan = map::ReassignBeside;
 
-// Everything asked for has happened on the clients.
+using Generations = std::map<std::pair<VolumeId, ClientId>, uint32_t>;
+
+Generations being_detached(const map::Map& map, const Plan& asked) {
+  Generations leaving;
+  for (const auto& item : asked.volumes)
+    for (auto at = map.attachments.lower_bound({item.volume, 0});
+         at != map.attachments.end() && at->first.first == item.volume; ++at)
+      if (at->second.leaves() &&
+          (item.detach_all || std::ranges::count(item.detach, at->second.client) != 0))
+        leaving[at->first] = at->second.generation;
+  return leaving;
+}
+
+// Everything asked for has happened on the clients. It is asked at each change of the map.
 bool settled(const map::Map& map, const Plan& asked) {
   for (const auto& item : asked.volumes) {
     for (const auto* list : {&item.read_write, &item.read_only}) {
@@ -64,20 +77,17 @@ bool settled(const map::Map& map, const Plan& asked) {
         if (row != nullptr && row->state != map::AttachmentState::ready) return false;
       }
     }
-    for (const auto& [key, row] : map.attachments) {
-      const bool ours = item.detach_all || std::find(item.detach.begin(), item.detach.end(),
-                                                     row.client) != item.detach.end();
-      if (key.first == item.volume && ours && row.leaves()) return false;
-    }
   }
-  return true;
+  return being_detached(map, asked).empty();
 }
 
 // The first that is not as asked, for people.
 std::string unsettled_text(const map::Map& map, const Plan& asked) {
   for (const auto& item : asked.volumes) {
-    for (const auto& [key, row] : map.attachments) {
-      if (key.first != item.volume || row.state == map::AttachmentState::ready) continue;
+    for (auto at = map.attachments.lower_bound({item.volume, 0});
+         at != map.attachments.end() && at->first.first == item.volume; ++at) {
+      const map::Attachment& row = at->second;
+      if (row.state == map::AttachmentState::ready) continue;
       const auto volume = map.volumes.find(item.volume);
       const bool up = is_up(map, row.client);
       return fmt::format(
@@ -90,19 +100,6 @@ std::string unsettled_text(const map::Map& map, const Plan& asked) {
     }
   }
   return "not all attachments are as asked";
-}
-
-using Generations = std::map<std::pair<VolumeId, ClientId>, uint32_t>;
-
-Generations being_detached(const map::Map& map, const Plan& asked) {
-  Generations leaving;
-  for (const auto& item : asked.volumes)
-    for (auto at = map.attachments.lower_bound({item.volume, 0});
-         at != map.attachments.end() && at->first.first == item.volume; ++at)
-      if (at->second.leaves() &&
-          (item.detach_all || std::ranges::count(item.detach, at->second.client) != 0))
-        leaving[at->first] = at->second.generation;
-  return leaving;
 }
 
 // Attaching a volume again takes back a detach that still waits for the device to be closed.
