@@ -50,9 +50,9 @@ delete_volume() {
 has_size() { [ "$(blockdev --getsize64 "$device")" = "$1" ]; }
 has_data_at() { dd if="$device" bs=4k skip="$1" count=1 iflag=direct status=none | cmp -s - "$dir/data"; }
 write_at() { dd if="$dir/data" of="$device" bs=4k seek="$1" oflag=direct conv=notrunc status=none; }
-write_is_open() { # NODE. A ublk device without its service does not count what it holds back.
+write_is_open() { # NODE. A device without its service does not count what it holds back.
   grep -q '[1-9]' "/sys/block/${1#/dev/}/inflight" ||
-    grep -qsx submit_bio_wait "/proc/$(pgrep -nf "^dd .* of=$device ")/wchan"
+    grep -qsw blkdev_write_iter "/proc/$(pgrep -nf "^dd .* of=$device ")/stack"
 }
 is_called_small() { [[ $(sp-status --format=tsv) == *'for v on client 1:'*DEVICE-SMALL* ]]; }
 kernel_is_before() { [ "$(printf '%s\n' "$1" "$(uname -r)" | sort -V | head -n 1)" != "$1" ]; }
@@ -126,6 +126,22 @@ meet() { # $event, in $state
   sp-status --wait healthy --timeout 2m >/dev/null
 }
 
+restart_while_being_made() { # the kernel waits for the partition table
+  local node
+  sp-volume create v --size 8M --template far --tag sector-size=512 >/dev/null
+  attach v
+  echo , | sfdisk --quiet --no-reread --no-tell-kernel "$device"
+  attach v --detach
+  writes_wait
+  refused 6 'not ready yet' sp-attach v --timeout 3s
+  restart
+  start_all
+  attach v
+  node=$(readlink "$device")
+  wait_for '[ -e "/sys/class/block/${node#/dev/}p1" ]'
+  delete_volume v
+}
+
 # The limits.
 largest_volume() {
   open_volume v 1024T
@@ -186,6 +202,7 @@ for way; do
   for state in writes_wait sp-block_is_down; do
     for event in grow restart crash detach detach_by_force; do run_case "$event while $state" meet; done
   done
+  state=writes_wait run_case restart_while_being_made restart_while_being_made
   for limit in largest_volume device_keeps_its_way most_volumes; do run_case "$limit" "$limit"; done
 done
 echo "device_events: ok on Linux $(uname -r)"

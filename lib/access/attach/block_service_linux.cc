@@ -224,8 +224,10 @@ void BlockService::hand_over(const std::shared_ptr<Callback<void(Status)>>& done
     host_.log.error("requests are unanswered: users of their fuse devices may get errors", {});
     end();
   });
-  presenter_->rest(Way::nbd, [this, end] {
-    weakness_of(Way::fuse).empty() ? end() : presenter_->rest(Way::fuse, end);
+  presenter_->rest(Way::ublk, [this, end] {
+    presenter_->rest(Way::nbd, [this, end] {
+      weakness_of(Way::fuse).empty() ? end() : presenter_->rest(Way::fuse, end);
+    });
   });
 }
 

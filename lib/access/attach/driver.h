@@ -68,7 +68,8 @@ class Driver {
   virtual void abandon(uint64_t id, Done done) { destroy(id, true, std::move(done)); }
 
   // Prepares the devices for a successor, where the kernel would repeat open requests late or
-  // never. `done` may run inside the call. Only destroying the driver may follow.
+  // never. A device that is being made may stay half made, without its `created`.
+  // `done` may run inside the call. Only destroying the driver may follow.
   virtual void rest(Callback<void()> done) { done.call_once(); }
 
   // The size of the BlockDevice has changed: make it known. Code::not_found for a device that is

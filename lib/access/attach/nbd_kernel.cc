@@ -197,7 +197,8 @@ void NbdKernel::make(const DeviceSpec& spec, uint32_t sector_bytes, bool anew,
                      std::shared_ptr<Created> created) {
   const uint64_t id = spec.id, key = keys_.of(id);
   const auto number = std::make_shared<uint32_t>(0);
-  jobs_.run(
+  starts_.run(
+      jobs_,
       [key, anew, sector_bytes, number, socket_path = options_.socket]() -> Status {
         auto described = description(key);
         described.sector_bytes = sector_bytes;
@@ -353,9 +354,12 @@ void NbdKernel::freeze(uint64_t id, std::function<Status(uint32_t number)> work,
 
 // A freeze ends only while this process answers. Requests go on during all of this.
 void NbdKernel::rest(Callback<void()> done) {
-  is_resting_ = true;
+  const io::Instant now = host_.host().clock.now();
+  if (!std::exchange(is_resting_, true)) starts_end_by_ = now + DeviceStarts::patience;
+  starts_.close();
   const auto kept = std::make_shared<Callback<void()>>(std::move(done));
-  if (freezing_count_ > 0)
+  // The successor answers a start that takes longer.
+  if (freezing_count_ > 0 || (!starts_.have_ended() && now < starts_end_by_))
     return host_.host().reactor.later(poll_interval,
                                       lifetime_.guard([this, kept] { rest(std::move(*kept)); }));
   std::map<uint32_t, uint64_t> keys;  // by the number of the device

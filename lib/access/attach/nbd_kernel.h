@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 
+#include "access/attach/device_starts_linux.h"
 #include "access/attach/driver.h"
 #include "access/attach/nbd_server.h"
 #include "platform/base/lifetime.h"
@@ -68,6 +69,8 @@ class NbdKernel final : public Driver {
   std::unique_ptr<NbdServer> server_;
   size_t freezing_count_ = 0;  // jobs of freeze()
   bool is_resting_ = false;
+  DeviceStarts starts_;
+  io::Instant starts_end_by_;  // once it is resting
   Lifetime lifetime_;
   os::BlockingJobs jobs_;
 };

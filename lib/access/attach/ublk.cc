@@ -158,6 +158,9 @@ Result<uint32_t> number_of(uint64_t key) {
 // The kernel notices the death of the old server within moments; until then recovery is refused as
 // busy.
 Status begin_recovery(uint32_t number) {
+  ublk::DeviceInfo info{};
+  SP_CHECK(control(ublk::get_device_info, number, &info, sizeof info, 0, "look at a ublk device"));
+  if (info.state == ublk::state_dead) return Error(Code::not_found, "it is not started");
   mark_ublk_for_udev(node_of(number), true);
   Status status;
   for (int i = 0; i < polls_max; ++i) {
@@ -202,6 +205,7 @@ Status resize(uint32_t number, uint64_t size_bytes) {
 struct Ublk::Volume {
   uint32_t number = 0;
   bool ready = false;
+  bool is_starting = false;  // a new device, whose partition table the kernel may be reading
   std::unique_ptr<UblkQueue> queue;
   std::unique_ptr<client::BlockDevice> device;  // until the queue has it
 };
@@ -244,6 +248,7 @@ void Ublk::make(const DeviceSpec& spec, uint32_t sector_bytes,
         }
         const uint32_t number = *setup->number;
         volumes_.at(id)->number = number;
+        volumes_.at(id)->is_starting = true;
         const uint64_t size = setup->size_bytes;
         serve_and(
             id, std::move(volumes_.at(id)->device),
@@ -311,7 +316,10 @@ void Ublk::serve_and(uint64_t id, std::unique_ptr<client::BlockDevice> device,
   const auto kept = std::make_shared<Created>(std::move(created));
   auto failed = [this, id, kept](Error error) {
     const auto cause = std::make_shared<Error>(std::move(error));
+    volumes_.at(id)->is_starting = false;
+    ++failing_count_;
     take_down(id, volumes_.at(id)->number, true, [this, id, kept, cause](const Status&) {
+      --failing_count_;
       volumes_.erase(id);
       kept->call_once(std::move(*cause));
     });
@@ -319,11 +327,34 @@ void Ublk::serve_and(uint64_t id, std::unique_ptr<client::BlockDevice> device,
   auto queue = UblkQueue::open(host_, volume.number, std::move(device));
   if (!queue.ok()) return failed(std::move(queue).error());
   volume.queue = std::move(queue).value();
-  jobs_.run(std::move(start), [this, id, kept, failed](Status status) {
+  auto started = [this, id, kept, failed](Status status) {
+    Volume& made = *volumes_.at(id);
     if (!status.ok()) return failed(std::move(status).error());
-    volumes_.at(id)->ready = true;
-    kept->call_once(node_of(volumes_.at(id)->number));
-  });
+    if (made.is_starting && made.queue->device() == nullptr)  // it lacks its partitions
+      return failed(Error(Code::transient, "the volume does not answer, and this service stops"));
+    made.is_starting = false;
+    made.ready = true;
+    kept->call_once(node_of(made.number));
+  };
+  if (volume.is_starting) return starts_.run(jobs_, std::move(start), std::move(started));
+  jobs_.run(std::move(start), std::move(started));
+}
+
+// The kernel holds the lock of a device while it reads its partition table. If this process ends
+// meanwhile, no successor can take the device over or delete it.
+void Ublk::rest(Callback<void()> done) {
+  starts_.close();
+  await_starts(host_.host().clock.now() + DeviceStarts::patience,
+               std::make_shared<Callback<void()>>(std::move(done)));
+}
+
+void Ublk::await_starts(io::Instant until, const std::shared_ptr<Callback<void()>>& done) {
+  if (starts_.have_ended() && failing_count_ == 0) return done->call_once();
+  if (host_.host().clock.now() >= until)
+    for (const auto& [id, volume] : volumes_)
+      if (volume->is_starting) volume->queue->abort();
+  host_.host().reactor.later(poll_interval,
+                             lifetime_.guard([this, until, done] { await_starts(until, done); }));
 }
 
 std::vector<uint64_t> Ublk::left_behind() {

@@ -6,7 +6,9 @@
 #include <memory>
 #include <string>
 
+#include "access/attach/device_starts_linux.h"
 #include "access/attach/driver.h"
+#include "platform/base/lifetime.h"
 #include "platform/os/os_linux.h"
 
 namespace sp::attach {
@@ -25,6 +27,7 @@ class Ublk final : public Driver {
   void take_over(const DeviceSpec& spec, std::unique_ptr<client::BlockDevice> device,
                  Created created) override;
   void destroy(uint64_t id, bool force, Done done) override;
+  void rest(Callback<void()> done) override;
   void resized(uint64_t id, Done done) override;
 
  private:
@@ -33,11 +36,15 @@ class Ublk final : public Driver {
   void make(const DeviceSpec& spec, uint32_t sector_bytes, const std::shared_ptr<Setup>& setup);
   void serve_and(uint64_t id, std::unique_ptr<client::BlockDevice> device,
                  std::function<Status()> start, Created created);
+  void await_starts(io::Instant until, const std::shared_ptr<Callback<void()>>& done);
   void take_down(uint64_t id, uint32_t number, bool force, Done done);
 
   io::RealHost& host_;
   DeviceKeys keys_;
   std::map<uint64_t, std::unique_ptr<Volume>> volumes_;
+  DeviceStarts starts_;
+  size_t failing_count_ = 0;  // devices that could not be started, and are being taken down
+  Lifetime lifetime_;
   os::BlockingJobs jobs_;
   // By the number of the device. Before Linux 6.9 a deletion waits for the last opener, so each has
   // its own thread.
