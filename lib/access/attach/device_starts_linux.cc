@@ -19,7 +19,7 @@ void DeviceStarts::run(os::BlockingJobs& jobs, std::function<Status()> work,
         return start->is_dropped ? ok_status() : start->work();
       },
       [shared = shared_, start,
-       kept = std::make_unique<Callback<void(Status)>>(std::move(done))](Status status) {
+       kept = std::make_shared<Callback<void(Status)>>(std::move(done))](Status status) {
         --shared->open_count;
         if (!start->is_dropped) kept->call_once(std::move(status));
       });
