@@ -5,11 +5,18 @@
 # SAMPLES=FILE keeps the samples: seconds, process, KiB.
 # shellcheck disable=SC1091,SC2154 # what one_cluster.sh sets
 set -euo pipefail
+# On huge pages a heap grows in steps of 2 MiB. One step exceeds the limit, and a leak shows nothing between two steps.
+if grep -q '^THP_enabled:.1' /proc/$$/status; then
+  exec python3 -c 'import ctypes, os, sys
+PR_SET_THP_DISABLE = 41
+if ctypes.CDLL(None).prctl(PR_SET_THP_DISABLE, *map(ctypes.c_ulong, (1, 0, 0, 0))):
+    sys.exit("the kernel refuses to switch huge pages off")
+os.execv(sys.argv[1], sys.argv[1:])' "$0" "$@"
+fi
 . "$(dirname "$0")/one_cluster.sh"
 minutes=${MINUTES:-120} pause=${PAUSE:-5} samples=${SAMPLES:-$dir/samples}
 [[ $minutes =~ ^[1-9][0-9]*$ ]] || fail "MINUTES is a whole number above 0, not '$minutes'"
 leave() { [ ! -f "$dir/attach.pid" ] || kill "$(cat "$dir/attach.pid")" 2>/dev/null; }
-at="nbd+unix:///v?socket=$dir/v.sock"
 objects=16 snapshots_kept=4 rounds_per_move=12
 templates=(demo other)
 
@@ -22,6 +29,13 @@ sample() { # seconds
       "/proc/$(cat "$file")/status" || fail "$process has ended"
   done >>"$samples"
 }
+attach_new() { # volume, size, template
+  at="nbd+unix:///$1?socket=$dir/$1.sock"
+  sp-volume create "$1" --size "$2" --template "$3" >/dev/null
+  sp-attach "$1" --socket "$dir/$1.sock" >"$dir/attach.log" 2>&1 &
+  echo $! >"$dir/attach.pid"
+  wait_for "qemu-img info '$at' >/dev/null 2>&1"
+}
 load() { # round
   local pattern=$(($1 % 250 + 1)) first=$((RANDOM % (objects * 4 - 12))) commands=() i
   # Only objects that follow each other make a stripe.
@@ -31,6 +45,15 @@ load() { # round
   commands+=(-c "write -P $pattern ${first}M 512k" -c "read -P $pattern ${first}M 512k" -c "read $((RANDOM % (objects * 4)))M 1M")
   qemu-io -f raw -d unmap "${commands[@]}" -c "discard $((RANDOM % (objects * 16) * 256))k 256k" "$at" >"$dir/io.log" 2>&1 ||
     fail "round $1: I/O failed"
+}
+# Each disk set remembers its newest writes, up to a limit. The rounds alone would need many hours to reach it in all sets.
+fill_sets() { # template
+  local wide=1024 writes_each=128
+  attach_new "wide-$1" $((wide * 4))M "$1"
+  qemu-img bench -f raw -w --pattern 1 -s 4k -S 4M -d 32 -c $((wide * writes_each)) "$at" >"$dir/io.log" 2>&1 || fail "cannot fill the sets of $1"
+  leave
+  wait "$(cat "$dir/attach.pid")"
+  sp-volume delete "wide-$1" --now --yes >/dev/null
 }
 is_moving() { [ -n "$(sp-volume moving --format=tsv --no-header)" ]; }
 median() { # process, from second, to second
@@ -47,10 +70,8 @@ sp-status --wait healthy --timeout 60s >/dev/null
 sp-placement add other 101 201 301 401 >/dev/null
 sp-template create other --place-all other >/dev/null
 for template in "${templates[@]}"; do sp-template update "$template" --erasure 2+2 --erasure-after 2s >/dev/null; done
-sp-volume create v --size $((objects * 4))M --template demo >/dev/null
-sp-attach v --socket "$dir/v.sock" >"$dir/attach.log" 2>&1 &
-echo $! >"$dir/attach.pid"
-wait_for "qemu-img info '$at' >/dev/null 2>&1"
+for template in "${templates[@]}"; do fill_sets "$template"; done
+attach_new v $((objects * 4))M demo
 qemu-io -f raw -c "write -P 1 0 $((objects * 4))M" "$at" >/dev/null
 
 : >"$samples"
