@@ -42,7 +42,7 @@ test=(
 )
 test_all=(
   libxml2-utils
-  clang "$sanitizers"
+  clang "$sanitizers" valgrind
   faketime strace tcpdump
   openssh-server
   fio qemu-utils sqlite3 psmisc nftables

@@ -16,6 +16,18 @@ add_custom_target(quick_tests DEPENDS programs sp-csi)
 add_custom_target(sanitized_tests DEPENDS sp-sim)
 add_custom_target(sanitized_long_tests)
 
+# sp_memcheck(PROGRAM argument...): runs a test program once more, under valgrind. Unlike the sanitizers, that needs no second build.
+function(sp_memcheck program)
+  if(SP_SANITIZE)
+    return()
+  endif()
+  # In tcmalloc, free and delete are one function, so valgrind cannot tell them apart.
+  add_test(NAME memcheck_${program} WORKING_DIRECTORY ${CMAKE_BINARY_DIR} COMMAND ${CMAKE_COMMAND} -E env valgrind --quiet --error-exitcode=1
+    --leak-check=full --show-leak-kinds=definite --errors-for-leak-kinds=definite --soname-synonyms=somalloc=*tcmalloc* --show-mismatched-frees=no
+    --suppressions=${CMAKE_SOURCE_DIR}/tests/memcheck.supp $<TARGET_FILE:${program}> ${ARGN})
+  set_tests_properties(memcheck_${program} PROPERTIES LABELS memcheck TIMEOUT 600)
+endfunction()
+
 # sp_test(KIND [GROUP/]NAME [SLOW] USES module... [ARGUMENTS ...] [APART file...]): the program KIND_NAME, of all *.cc in that folder of KIND.
 function(sp_test kind folder)
   cmake_parse_arguments(T "SLOW" "" "USES;ARGUMENTS;APART" ${ARGN})
@@ -137,8 +149,13 @@ endforeach()
 add_test(NAME unit_mgmt_answers COMMAND unit_mgmt -tc=answers:* WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
 set_tests_properties(unit_mgmt_answers PROPERTIES LABELS "unit;quick;slow" TIMEOUT 1800)
 
-# The longest quick tests start first, so that they do not run alone at the end.
-set_tests_properties(unit_mgmt unit_mgmt_answers PROPERTIES COST 1000)
+# The longest tests start first, so that they do not run alone at the end.
+set_tests_properties(unit_mgmt unit_mgmt_answers sim_laws PROPERTIES COST 1000)
+
+# The unit tests of the data path that are quick under valgrind, and need no io_uring.
+foreach(name crypto stripe member raft client target scsi iscsi nvmf nfs stream)
+  sp_memcheck(unit_${name})
+endforeach()
 
 add_test(NAME seeds COMMAND sp-sim --seeds 10 --jobs 1)
 set_tests_properties(seeds PROPERTIES LABELS "seeds;quick" TIMEOUT 600)
