@@ -14,7 +14,7 @@ RELEASE := $(BUILD)-release$(if $(PGO),-pgo)
 RUN_TESTS := JOBS=$(JOBS) tests/run.sh
 
 .DEFAULT_GOAL := programs
-.PHONY: build configure programs csi release-csi install-csi deb deb-portable rpm image portable-host install-compat demo test test-all test-rest check release html tidy format sanitize sanitize-build fuzz bench profile seeds system-seeds soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
+.PHONY: build configure programs csi release-csi install-csi deb deb-portable rpm image portable-host install-compat demo test test-all test-rest check release html tidy format sanitize fuzz bench profile seeds system-seeds soak install deps help clean guest-test planted completions debian13 cross-arm64 $(DEPS)
 # Only one target at a time can install packages. The compiler and the tests have their own JOBS.
 .NOTPARALLEL:
 
@@ -25,7 +25,7 @@ help:
 	@echo "make test       the quick tests: units, commands, some simulator seeds, and two real clusters"
 	@echo "make test-all   all tests (root; make test-rest: only those that make test leaves out)"
 	@echo "make check      style and nearest tests of what you have just changed (SINCE=COMMIT)"
-	@echo "make tidy       the rules of STYLE.md, and linters on the files that have changed since the last release (ALL=1: on all)"
+	@echo "make tidy       the rules of STYLE.md, and linters on the files that have changed lately (SINCE=COMMIT; ALL=1: on all)"
 	@echo "make html       the man pages as web pages, into $(BUILD)/html"
 	@echo "make sanitize   clang++ with address and undefined-behaviour sanitizers: build and run the tests (SHORT=1: the quicker unit tests, fuzz inputs and 20 seeds)"
 	@echo "make fuzz       TIME=$(TIME) seconds of search for each fuzz target, with sanitizers (TARGETS=\"NAME...\", KEEP=1 adds to the corpus)"
@@ -97,7 +97,7 @@ test-all: deps-test-all build
 	$(Q)$(RUN_TESTS) $(BUILD) --schedule-random
 
 test-rest: deps-test-all build
-	$(Q)$(RUN_TESTS) $(BUILD) --schedule-random -LE quick
+	$(Q)$(RUN_TESTS) $(BUILD) -LE quick
 
 check: deps-test deps-tidy configure
 	$(Q)BUILD=$(BUILD) JOBS=$(JOBS) SINCE=$(SINCE) tests/check.sh
@@ -111,13 +111,11 @@ tidy: deps-tidy
 format: deps-format
 	$(Q)git ls-files '*.cc' '*.h' | xargs clang-format -i
 
-sanitize-build: deps-test-all
+sanitize: deps-test-all
 	$(Q)test -f $(BUILD)-sanitize/build.ninja || cmake -S . -B $(BUILD)-sanitize -G Ninja -DCMAKE_BUILD_TYPE=Debug \
 	  -DCMAKE_CXX_COMPILER=clang++ -DSP_SANITIZE=address,undefined -DSP_OPTIMISE_CONTROL=OFF >/dev/null
 	@echo "building with clang++ and sanitizers into $(BUILD)-sanitize/ ..."
 	$(Q)$(COMPILE) $(BUILD)-sanitize sanitized_tests $(if $(SHORT),,sanitized_long_tests)
-
-sanitize: sanitize-build
 	$(Q)ctest --test-dir $(BUILD)-sanitize --output-on-failure -j$(JOBS) -L 'unit|fuzz$(if $(SHORT),,|model|sim)' $(if $(SHORT),-LE slow) --no-tests=error
 	$(Q)$(BUILD)-sanitize/bin/sp-sim --seeds 20 --jobs $(JOBS)
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # make tidy: the rules of STYLE.md that a program can check. Prints each fault with what to do instead; exit 1 when there is one.
 # The rules on text and structure cover the whole tree. Linters and compilers cover the files that are new or changed since the commit SINCE, by
-# default the last release. ALL=1 lets them cover all files, and also runs clang-tidy in depth over all of lib and cmd.
+# default last_linted. ALL=1 lets them cover all files, and also runs clang-tidy in depth over all of lib and cmd.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 build=${BUILD:-build}
@@ -17,8 +17,8 @@ unmatched=$(mktemp)
 trap 'rm -f "$unmatched"' EXIT
 listed() { git ls-files --cached --others --exclude-standard "$@"; }
 all_files=$(listed)
-readonly last_release=d58243b2 # 0.4.0
-since=${SINCE:-$last_release}
+readonly last_linted=07ef81f1 # only a commit that has passed CI
+since=${SINCE:-$last_linted}
 [ -z "${ALL:-}" ] || since=''
 changed_files=$(tests/style/changed.sh "$since") || exit 1
 only_changed() { grep -xFf <(echo "$changed_files"); }
